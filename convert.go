@@ -1,5 +1,7 @@
 package consumer
 
+import "github.com/goconsumer/consumer/internal/base/slicex"
+
 // The types that users read are defined in this package, and the operations return types of their own. Where both have the
 // same fields, a Go conversion copies them. TestConversionsKeepEveryField checks the functions that copy the others.
 
@@ -8,9 +10,5 @@ func convertAll[From, To any](all []From, convert func(From) To) []To {
 	if all == nil {
 		return nil
 	}
-	converted := make([]To, len(all))
-	for i, element := range all {
-		converted[i] = convert(element)
-	}
-	return converted
+	return slicex.Map(all, convert)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 
+	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/internal/wiring/handlers"
@@ -37,7 +38,7 @@ func (w *Worker) OnFinalFailure(report func(context.Context, FinalFailure)) {
 		if report == nil {
 			return errors.New("OnFinalFailure: the function is nil")
 		}
-		hooksOf(w.Client()).OnFinalFailure(func(ctx context.Context, failure host.FinalFailure) { report(ctx, FinalFailure(failure)) })
+		hooksOf(w.Client()).OnFinalFailure(func(ctx context.Context, failure core.FinalFailure) { report(ctx, FinalFailure(failure)) })
 		return nil
 	})
 }

@@ -91,6 +91,9 @@ func validateQueue(q QueueConfig, process *config.Process) error {
 	for _, field := range q.fields() {
 		errs = append(errs, checkValue(field.name, field.key, field.value))
 	}
+	for _, word := range q.Accept {
+		errs = append(errs, checkValue("an item of Accept", "accept", word))
+	}
 	for _, mistake := range process.Check() {
 		errs = append(errs, fmt.Errorf("%s %w", fieldOf(mistake.Key), mistake.Err))
 	}
@@ -114,7 +117,10 @@ func validateRetry(p RetryPolicy) error {
 	if p.BaseDelay < 0 || p.MaxDelay < 0 { // Validate would suggest 0s, which is the default here
 		return errors.New("delays must not be negative; for immediate retries, set BaseDelay to consumer.NoDelay")
 	}
-	return p.Validate()
+	if err := p.Validate(); err != nil {
+		return err
+	}
+	return errors.Join(checkValue("Multiplier", "retry.multiplier", p.Multiplier), checkValue("Jitter", "retry.jitter", p.Jitter))
 }
 
 // checkValue accepts the zero value, which selects the default.

@@ -136,11 +136,7 @@ func resultsOf(err error, n int) []error {
 	if _, split := errors.AsType[jobrun.SplitError](err); split && n > 1 {
 		return nil
 	}
-	results := make([]error, n)
-	for i := range results {
-		results[i] = err
-	}
-	return results
+	return slices.Repeat([]error{err}, n)
 }
 
 // onlyBulkErrors is errors.As for a chain without another error, such as a failed commit, which

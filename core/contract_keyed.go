@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -9,6 +10,8 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	"github.com/goconsumer/consumer/internal/engineapi/orderrules"
 )
 
 // This file is the contract for keyed queues; see Capabilities.Keyed.
@@ -109,17 +112,15 @@ func storedKey(key string) string {
 
 // checkKeys returns a *SetupError if b asks for fairness or keys that it cannot have.
 func checkKeys(b Binding, c Capabilities, transport string) error {
-	switch {
-	case b.FairBy != "" && !c.Keyed:
-		return SetupKeyf("fair_by", "process %s: transport %s does not support fair_by; use one that does, a concurrency_limit with by, or a process of its own for a busy tenant", b.Process, transport)
-	case b.FairBy != "" && b.Ordering != "" && b.Ordering != OrderingNone:
-		return SetupKeyf("fair_by", "process %s: fair_by cannot be combined with an ordering, whose keys take turns already; remove one of them", b.Process)
-	case b.OrderBy != "" && !c.Keyed:
-		return SetupKeyf("order_by", "process %s: transport %s does not support order_by; use one that does, or publish each job with its key", b.Process, transport)
-	case b.OrderBy != "" && b.Ordering != OrderingKey:
-		return SetupKeyf("order_by", "process %s: order_by needs ordering: key; add that, or remove order_by", b.Process)
-	case b.Ordering == OrderingKey && c.Keyed && b.Priority == PriorityLevels:
-		return SetupKeyf("priority", "process %s: ordering: key cannot be combined with priority: levels, because an urgent job would overtake the earlier jobs of its key; remove one of them", b.Process)
+	settings := orderrules.Settings{
+		Ordering: string(cmp.Or(b.Ordering, OrderingNone)), HasFairBy: b.FairBy != "", HasOrderBy: b.OrderBy != "",
+		HasPriorities: b.Priority == PriorityLevels, IsKeyed: c.Keyed,
+	}
+	if b.RetryOrder == RetryStrict && !b.RetryOrderIsAssumed {
+		settings.StrictRetries = string(RetryStrict)
+	}
+	if conflict := orderrules.Check(settings, "transport "+transport); conflict != nil {
+		return SetupKeyf(conflict.Key, "process %s: %s %s", b.Process, conflict.Key, conflict.Text)
 	}
 	return nil
 }
@@ -133,11 +134,7 @@ func checkRetryOrder(b Binding, c Capabilities, transport string) error {
 	case b.RetryOrderIsAssumed && losesOrder && !slices.Contains(b.Accept, "order"):
 		return SetupKeyf("retry_order", "process %s: on transport %s, later jobs overtake a retry under ordering: %s; set retry_order: relaxed if they may, or choose another transport",
 			b.Process, transport, b.Ordering)
-	case b.RetryOrderIsAssumed || !isStrict:
-		return nil
-	case b.Ordering != OrderingKey && b.Ordering != OrderingPartition:
-		return SetupKeyf("retry_order", "process %s: retry_order: strict needs ordering: key; add that, or remove retry_order", b.Process)
-	case !canBlock:
+	case isStrict && !b.RetryOrderIsAssumed && !canBlock:
 		return SetupKeyf("retry_order", "process %s: transport %s does not support retry_order: strict; use relaxed, or choose another transport", b.Process, transport)
 	}
 	return nil

@@ -116,10 +116,7 @@ func checkAll(jobs []Outgoing) []error {
 			continue
 		}
 		if errs == nil {
-			errs = make([]error, len(jobs))
-			for k := range errs {
-				errs[k] = ErrNotSent
-			}
+			errs = slices.Repeat([]error{ErrNotSent}, len(jobs))
 		}
 		errs[i] = fmt.Errorf("publish: %w", err)
 	}

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -50,18 +51,10 @@ func (p RetryPolicy) WithDefaults() RetryPolicy {
 	if p == (RetryPolicy{}) {
 		return d
 	}
-	if p.Type == "" {
-		p.Type = d.Type
-	}
-	if p.MaxAttempts == 0 {
-		p.MaxAttempts = d.MaxAttempts
-	}
-	if p.Multiplier == 0 {
-		p.Multiplier = d.Multiplier
-	}
-	if p.MaxDelay == 0 {
-		p.MaxDelay = d.MaxDelay
-	}
+	p.Type = cmp.Or(p.Type, d.Type)
+	p.MaxAttempts = cmp.Or(p.MaxAttempts, d.MaxAttempts)
+	p.Multiplier = cmp.Or(p.Multiplier, d.Multiplier)
+	p.MaxDelay = cmp.Or(p.MaxDelay, d.MaxDelay)
 	return p
 }
 

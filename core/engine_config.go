@@ -137,31 +137,23 @@ func (cfg *EngineConfig) validate() error {
 func resumesJobs(x Extension) bool { return x.Stage != nil && x.Stage.Resumed != nil }
 
 func (cfg *EngineConfig) applyDefaults() {
-	setDefault(&cfg.Logger, slog.New(slog.DiscardHandler))
-	setDefault(&cfg.Binding.Logger, cfg.Logger)
-	setDefault(&cfg.Gate, suspectgate.New())
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	cfg.Binding.Logger = cmp.Or(cfg.Binding.Logger, cfg.Logger)
+	cfg.Gate = cmp.Or(cfg.Gate, suspectgate.New())
 	cfg.Retry = cfg.Retry.WithDefaults()
-	setDefault(&cfg.Binding.Concurrency, 16)
+	cfg.Binding.Concurrency = cmp.Or(cfg.Binding.Concurrency, 16)
 	cfg.Binding.Concurrency = cfg.Handlers.limitConcurrency(cfg.Binding.Concurrency)
 	cfg.Binding.BulkSize = cfg.Handlers.largestBulk().Size
-	setDefault(&cfg.Binding.Priority, PriorityNone)
-	setDefault(&cfg.Binding.Ordering, OrderingNone)
-	setDefault(&cfg.Binding.Timeout, cfg.Timeout)
-	setDefault(&cfg.Grace, 200*time.Millisecond)
-	setDefault(&cfg.ShutdownTimeout, 25*time.Second)
-	setDefault(&cfg.MaxCrashes, 5)
-	setDefault(&cfg.MaxDefers, 1000)
-	setDefault(&cfg.MaxStuck, 16)
-	setDefault(&cfg.MaxSize, 16<<20)
-	setDefault(&cfg.Prefetch, flow.DefaultPrefetch(cfg.Binding.Concurrency))
-}
-
-// setDefault sets *v to d when it is the zero value.
-func setDefault[T comparable](v *T, d T) {
-	var zero T
-	if *v == zero {
-		*v = d
-	}
+	cfg.Binding.Priority = cmp.Or(cfg.Binding.Priority, PriorityNone)
+	cfg.Binding.Ordering = cmp.Or(cfg.Binding.Ordering, OrderingNone)
+	cfg.Binding.Timeout = cmp.Or(cfg.Binding.Timeout, cfg.Timeout)
+	cfg.Grace = cmp.Or(cfg.Grace, 200*time.Millisecond)
+	cfg.ShutdownTimeout = cmp.Or(cfg.ShutdownTimeout, 25*time.Second)
+	cfg.MaxCrashes = cmp.Or(cfg.MaxCrashes, 5)
+	cfg.MaxDefers = cmp.Or(cfg.MaxDefers, 1000)
+	cfg.MaxStuck = cmp.Or(cfg.MaxStuck, 16)
+	cfg.MaxSize = cmp.Or(cfg.MaxSize, 16<<20)
+	cfg.Prefetch = cmp.Or(cfg.Prefetch, flow.DefaultPrefetch(cfg.Binding.Concurrency))
 }
 
 // attemptLimit is the lower of the job's own limit and that of its retry policy.

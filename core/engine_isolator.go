@@ -209,7 +209,7 @@ func (i *isolator) awaitLongJobs(ctx context.Context, t *task) bool {
 	i.parked.Add(1)
 	defer i.parked.Add(-1)
 	drained := i.gate.Narrow()
-	for !isClosed(drained) {
+	for !notify.IsClosed(drained) {
 		i.tendWaiting()
 		if !wait.Sleep(ctx, turnInterval) || t.isObstructed() {
 			return false

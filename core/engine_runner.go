@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 )
@@ -138,14 +139,7 @@ func (r *runner) abandonExcept(keep func(*run) bool) (kept int) {
 }
 
 // isEnding reports whether the engine only waits for its running jobs.
-func (r *runner) isEnding() bool {
-	select {
-	case <-r.ending:
-		return true
-	default:
-		return false
-	}
-}
+func (r *runner) isEnding() bool { return notify.IsClosed(r.ending) }
 
 // stop lets the workers finish the queued work and waits for them, but not for abandoned handlers.
 func (r *runner) stop() {

@@ -313,7 +313,7 @@ func (s *settler) retryLater(t *task, err error) {
 		ev.N = t.failedSettles
 	})
 	retry := backoff.Policy{First: 50 * time.Millisecond, Limit: 5 * time.Second}
-	if isClosed(s.draining) { // the shutdown may end before a later try
+	if notify.IsClosed(s.draining) { // the shutdown may end before a later try
 		retry.Limit = time.Second
 	}
 	time.AfterFunc(retry.Delay(t.failedSettles), func() { s.enqueue(t) })

@@ -149,17 +149,7 @@ func (t *task) endIsolation() {
 }
 
 // isLost reports whether the source has lost ownership of the delivery.
-func (t *task) isLost() bool { return isClosed(t.delivery.Lost) || t.stale }
-
-// isClosed is false for a nil channel.
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
-}
+func (t *task) isLost() bool { return notify.IsClosed(t.delivery.Lost) || t.stale }
 
 // isRedelivered is Ticket.Redelivered.
 func (t *task) isRedelivered() bool {
@@ -175,7 +165,7 @@ func (t *task) obstacle() (d Decision, ok bool) {
 	switch {
 	case t.isCancelled():
 		return cancelled(), true
-	case t.isLost(), isClosed(t.delivery.Lapsed):
+	case t.isLost(), notify.IsClosed(t.delivery.Lapsed):
 		return released(), true
 	case expires:
 		return t.settings.policy.Before(t.job, time.Now())

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
@@ -60,7 +61,7 @@ func (e *Engine) reportLosses() {
 		return
 	}
 	e.ledger.each(func(t *task) {
-		if t.phase() != phaseReceived && isClosed(t.delivery.Lost) {
+		if t.phase() != phaseReceived && notify.IsClosed(t.delivery.Lost) {
 			t.giveUp(witness, false)
 		}
 	})

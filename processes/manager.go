@@ -110,9 +110,7 @@ func New(specs []Spec, opts Options) (*Manager, error) {
 	m.aborted, m.abort = context.WithCancel(context.Background())
 	m.setup = Setup{Specs: specs, Endpoints: opts.Endpoints, Registry: opts.Registry, Registries: opts.Registries, Child: opts.Child}
 	created, err := m.newProcesses(m.setup)
-	for _, p := range created {
-		m.slots = append(m.slots, &slot{process: p})
-	}
+	m.slots = slicex.Map(created, func(p *process) *slot { return &slot{process: p} })
 	return m, err
 }
 

@@ -9,6 +9,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/mask"
+	"github.com/goconsumer/consumer/internal/base/notify"
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
 
@@ -125,11 +127,7 @@ func (p *process) run(ctx context.Context) {
 	}
 	hooked := p.spec.Isolation != supervision.IsolationOS // otherwise the children run the hooks
 	if !hooked || p.hookInit(ctx) {
-		var all sync.WaitGroup
-		for _, r := range p.replicas {
-			all.Go(func() { r.supervise(ctx) })
-		}
-		all.Wait()
+		wait.Each(p.replicas, func(_ int, r *replica) { r.supervise(ctx) })
 		stop()
 		drained.Wait()
 		if hooked {
@@ -158,14 +156,7 @@ func (p *process) beginDrain() {
 	}
 }
 
-func (p *process) hasEnded() bool {
-	select {
-	case <-p.ended:
-		return true
-	default:
-		return false
-	}
-}
+func (p *process) hasEnded() bool { return notify.IsClosed(p.ended) }
 
 // markStopped marks an unstarted process as stopped, so that it can replace a stopped one.
 func (p *process) markStopped() {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 )
 
@@ -106,11 +107,4 @@ func (r *recording) died() {
 	r.running = false
 }
 
-func (r *recording) ended() bool {
-	select {
-	case <-r.end:
-		return true
-	default:
-		return false
-	}
-}
+func (r *recording) ended() bool { return notify.IsClosed(r.end) }

@@ -3,8 +3,9 @@ package tier
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/base/units"
 )
 
 // Default returns the tiers of a process that configures none.
@@ -51,13 +52,4 @@ func (l Ladder) Place(left time.Duration) time.Duration {
 }
 
 // Name formats a tier for queue and topic names: 10s, 1m, 24h, 1m30s.
-func Name(step time.Duration) string {
-	text := step.String()
-	if strings.HasSuffix(text, "m0s") {
-		text = strings.TrimSuffix(text, "0s")
-	}
-	if strings.HasSuffix(text, "h0m") {
-		text = strings.TrimSuffix(text, "0m")
-	}
-	return text
-}
+func Name(step time.Duration) string { return units.FormatDuration(step) }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/base/notify"
 )
 
 // maxSleep is the longest time between readings of the wall clock. It bounds the lateness
@@ -115,10 +117,7 @@ func (w *Window[T]) take(now time.Time) ([]T, time.Duration) {
 }
 
 func (w *Window[T]) notify() {
-	select {
-	case w.wake <- struct{}{}:
-	default: // a wake-up is already pending
-	}
+	notify.Wake(w.wake)
 }
 
 type entry[T any] struct {

@@ -24,7 +24,7 @@ type failureReport struct {
 func hooks(hostID int, send func(report)) sim.Feature {
 	return func(s *sim.Service) (host.Attachment, error) {
 		s.Hooks.UseForPublishing(stamp)
-		s.Hooks.OnFinalFailure(func(_ context.Context, failure host.FinalFailure) {
+		s.Hooks.OnFinalFailure(func(_ context.Context, failure core.FinalFailure) {
 			if failure.Job.Type != noticeType {
 				send(report{Failure: &failureReport{Identity: identityOf(failure.Job), Host: hostID}})
 			}

@@ -75,15 +75,6 @@ var (
 
 var errNotStarted = errors.New("no worker has started yet")
 
-// Workers is [Commands.WorkerPool] for [core.Registry.HandlePool].
-func (c *Commands) Workers(cfg WorkerConfig) (core.Pool, error) {
-	pool, err := c.WorkerPool(cfg)
-	if err != nil {
-		return nil, err
-	}
-	return pool, nil
-}
-
 // WorkerPool returns a pool that has not started any process yet.
 func (c *Commands) WorkerPool(cfg WorkerConfig) (*WorkerPool, error) {
 	if len(cfg.Command) == 0 && cfg.Socket == "" {

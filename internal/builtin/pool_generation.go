@@ -61,7 +61,7 @@ func (g *generation) supervise() {
 			continue
 		}
 		// No worker can start again if the host has ended during a reload, or if the application has.
-		if g.pool.commands.isKilled() || isClosed(g.pool.cfg.ApplicationEnded) {
+		if g.pool.commands.isKilled() || notify.IsClosed(g.pool.cfg.ApplicationEnded) {
 			g.bootFailed(last, err)
 			return
 		}

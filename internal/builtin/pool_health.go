@@ -9,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/backoff"
+	"github.com/goconsumer/consumer/internal/base/notify"
 )
 
 // A resident application can break for good, for example by losing its database connection. It
@@ -96,7 +97,7 @@ func (p *WorkerPool) chooseLocked(c caution) (*member, error) {
 		return m, nil
 	}
 	for _, m := range p.membersLocked() {
-		if isClosed(m.outgoing) {
+		if notify.IsClosed(m.outgoing) {
 			return nil, m.successorErr
 		}
 	}
@@ -152,7 +153,7 @@ func isUnexpected(result error) bool {
 func (m *member) replaceSuspectLocked(level slog.Level, reason string, now time.Time) bool {
 	h := &m.health
 	age := now.Sub(h.readyAt)
-	if isClosed(m.outgoing) || age < replacementDelay(h.futile) {
+	if notify.IsClosed(m.outgoing) || age < replacementDelay(h.futile) {
 		return false
 	}
 	if age > 2*maxReplacementDelay {

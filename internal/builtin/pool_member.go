@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/base/procfs"
 	"github.com/goconsumer/consumer/internal/shared/jobresult"
 )
@@ -42,7 +43,7 @@ func (m *member) room() int {
 
 // replaceLocked starts a replacement. The worker takes jobs until that is ready.
 func (m *member) replaceLocked() {
-	if !isClosed(m.outgoing) {
+	if !notify.IsClosed(m.outgoing) {
 		close(m.outgoing)
 	}
 }
@@ -75,7 +76,7 @@ func (p *WorkerPool) beginLocked(m *member, r *request) {
 }
 
 func (m *member) recycleLocked(limit string) {
-	if !isClosed(m.outgoing) {
+	if !notify.IsClosed(m.outgoing) {
 		m.pool.cfg.Logger.Info("worker.recycled", "pid", m.worker.pid.Load(), "limit", limit, "jobs", m.jobs)
 	}
 	m.replaceLocked()

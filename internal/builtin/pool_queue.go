@@ -65,7 +65,7 @@ func (p *WorkerPool) reserve(ctx context.Context, precedence int) jobrun.Reserva
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if isClosed(granted) {
+	if notify.IsClosed(granted) {
 		return reservation{p}
 	}
 	p.queue.reservers = slices.DeleteFunc(p.queue.reservers, func(r reserver) bool { return r.granted == granted })
@@ -143,7 +143,7 @@ func (p *WorkerPool) await(ctx context.Context, r *request) (*member, error) {
 	notify.Wait(ctx, r.done)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if isClosed(r.done) {
+	if notify.IsClosed(r.done) {
 		return r.member, r.err
 	}
 	p.queue.requests = slices.DeleteFunc(p.queue.requests, func(other *request) bool { return other == r })

@@ -153,7 +153,7 @@ func (w *worker) close() {
 	w.terminate()
 }
 
-func (w *worker) usesPipes() bool { return isClosed(w.switched) }
+func (w *worker) usesPipes() bool { return notify.IsClosed(w.switched) }
 
 // input returns the pipe from which the worker reads its jobs.
 func (w *worker) input() *inputPipe {
@@ -201,7 +201,7 @@ func (w *worker) awaitBoot(ctx context.Context, timeout time.Duration, needHello
 
 func (w *worker) hasBooted(needHello bool) bool {
 	switch {
-	case !isClosed(w.started):
+	case !notify.IsClosed(w.started):
 		return false
 	case w.usesPipes():
 		return true
@@ -218,7 +218,7 @@ func (w *worker) falseStart() error {
 	if reason := w.retirement.Load(); reason != nil && unused && w.retiredEarly.Load() {
 		return fmt.Errorf("%w: %s", errRetiredEarly, *reason)
 	}
-	if !isClosed(w.exited) || w.exitExpected.Load() {
+	if !notify.IsClosed(w.exited) || w.exitExpected.Load() {
 		return nil
 	}
 	w.mu.Lock()
@@ -232,7 +232,7 @@ func (w *worker) falseStart() error {
 // stop asks an idle worker to exit by closing its input.
 func (w *worker) stop() {
 	w.stopOnce.Do(func() {
-		if isClosed(w.exited) {
+		if notify.IsClosed(w.exited) {
 			return
 		}
 		w.exitExpected.Store(true)
@@ -255,7 +255,7 @@ func (w *worker) exitTimeout() time.Duration {
 }
 
 func (w *worker) terminateIfRunning() {
-	if w.isMultiplexed() && !isClosed(w.exited) {
+	if w.isMultiplexed() && !notify.IsClosed(w.exited) {
 		fix := fmt.Sprintf("make the worker exit within %g s of the end of its input", w.exitTimeout().Seconds())
 		w.logger.Warn("worker.terminated", "pid", w.pid.Load(), "fix", fix)
 	}
@@ -268,13 +268,4 @@ func (w *worker) withdraw() {
 	notify.Wake(w.changed)
 }
 
-func (w *worker) isUsable() bool { return !isClosed(w.exited) && !w.exitExpected.Load() }
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
-}
+func (w *worker) isUsable() bool { return !notify.IsClosed(w.exited) && !w.exitExpected.Load() }

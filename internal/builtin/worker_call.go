@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/shared/jobresult"
 )
@@ -138,7 +139,7 @@ func cancelReason(ctx context.Context) string {
 func (c *call) killIfRunning() {
 	c.worker.mu.Lock()
 	defer c.worker.mu.Unlock()
-	if c.worker.calls[c.run] != c || c.worker.killed || isClosed(c.worker.exited) {
+	if c.worker.calls[c.run] != c || c.worker.killed || notify.IsClosed(c.worker.exited) {
 		return
 	}
 	c.worker.logger.Warn("worker.killed", "pid", c.worker.pid.Load(), "jobId", c.jobs[0].ID, "otherCalls", len(c.worker.calls)-1,
@@ -178,7 +179,7 @@ func (c *call) endAfterExit() callEnd {
 	switch {
 	case len(c.jobs) > 1:
 		result = jobrun.Split(result)
-	case running > 1 && !isClosed(c.worker.applicationEnded): // The next host would not know that the job must run alone.
+	case running > 1 && !notify.IsClosed(c.worker.applicationEnded): // The next host would not know that the job must run alone.
 		return callEnd{kind: endSharedCrash, result: result}
 	}
 	return callEnd{kind: endInterrupted, result: result}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/mask"
+	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/base/rawjson"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/shared/stepctx"
@@ -36,7 +37,7 @@ func (w *worker) answerRequestLocked(c *call, l *line) {
 		go func() { to.answer(stepctx.LoadCheckpoint(job.ctx)) }()
 		return
 	}
-	if isClosed(c.replaced) {
+	if notify.IsClosed(c.replaced) {
 		jobrun.RequestYield(job.ctx)
 	}
 	if l.steps != nil {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/shared/jobresult"
 )
 
@@ -63,9 +64,9 @@ func (w *worker) disconnectResult(ctx context.Context) error {
 	case <-time.After(otherExitWait):
 	}
 	switch {
-	case isClosed(w.applicationEnded):
+	case notify.IsClosed(w.applicationEnded):
 		return jobresult.Retry(errApplicationEnded)
-	case isClosed(stopping):
+	case notify.IsClosed(stopping):
 		return fmt.Errorf("%w: %w", core.ErrStopping, errDisconnected)
 	}
 	return jobresult.Retry(errDisconnected)

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -45,13 +46,14 @@ func (p *Process) Check() (mistakes []Mistake) {
 	return mistakes
 }
 
-// CheckValue applies the type and the bounds that the reader applies to a key of a process or of the outbox.
+// CheckValue applies the type and the bounds that the reader applies to a key of a process or of the outbox. For a list,
+// value is one item.
 func CheckValue(path string, value any) error {
 	// fileKeys would also link the checks of the other sections, such as that of a template.
 	key := schema.Key{Keys: slices.Concat(queueKeys(), policyKeys(), []schema.Key{outboxKey()})}
 	for name := range strings.SplitSeq(path, ".") {
 		key = key.Keys[slices.IndexFunc(key.Keys, func(k schema.Key) bool { return k.Name == name })]
 	}
-	_, err := key.Type.Parse(fmt.Sprint(value))
+	_, err := cmp.Or(key.Type, key.List).Parse(fmt.Sprint(value))
 	return err
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/goconsumer/consumer/database"
 	"github.com/goconsumer/consumer/format"
 	"github.com/goconsumer/consumer/internal/base/secret"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/shared/schedule"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/transport"
@@ -106,15 +107,8 @@ func Parse(path string, body []byte, opts Options) (*Config, error) {
 
 // Process returns the named process, or nil.
 func (c *Config) Process(name string) *Process {
-	if i, ok := c.positions[name]; ok && i < len(c.Processes) && c.Processes[i].Name == name {
-		return c.Processes[i]
-	}
-	for _, p := range c.Processes {
-		if p.Name == name {
-			return p
-		}
-	}
-	return nil
+	process, _ := slicex.Find(c.Processes, func(p *Process) bool { return p.Name == name })
+	return process
 }
 
 // Select returns the problems that keep the named processes from running as errs, and

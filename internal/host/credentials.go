@@ -25,13 +25,13 @@ func (s *Settings) configsInUse() []*config.Config {
 	return []*config.Config{s.Config(), s.StateConfig(), s.StartupConfig()}
 }
 
-func (s *Settings) originOf(server config.Server) (secret.Origin, bool) {
+func (s *Settings) originOf(server config.Server) secret.Origin {
 	for _, cfg := range s.configsInUse() {
 		if origin, ok := cfg.Origin(server); ok {
-			return origin, true
+			return origin
 		}
 	}
-	return secret.Origin{}, false
+	return secret.Origin{}
 }
 
 // Credentials returns the credentials of a server of the config.
@@ -40,8 +40,7 @@ func (c *Connections) Credentials(server config.Server) *secret.Credentials {
 	pool.mu.Lock()
 	defer pool.mu.Unlock()
 	if pool.byServer[server] == nil {
-		origin, _ := c.originOf(server)
-		pool.byServer[server] = secret.New(origin, c.Logger().With("server", server.Key))
+		pool.byServer[server] = secret.New(c.originOf(server), c.Logger().With("server", server.Key))
 	}
 	return pool.byServer[server]
 }

@@ -35,6 +35,8 @@ type Connections struct {
 
 func newConnections(settings *Settings, opts Options) *Connections {
 	c := &Connections{Settings: settings, transports: opts.Transports, given: opts.Drivers, parentBrokers: opts.parentBrokers}
+	c.drivers.open = map[processes.Endpoint]core.Driver{}
+	c.drivers.embedded = map[string]embeddedBroker{}
 	c.openCredentials()
 	return c
 }
@@ -68,18 +70,11 @@ func (c *Connections) Resolve(name string) (*config.Process, core.Driver, error)
 // CurrentDriver returns the shared driver of a transport without waiting for the broker. It is
 // valid until the next reload. Do not close it.
 func (c *Connections) CurrentDriver(name string) (core.Driver, error) {
-	endpoint, err := c.configured(name)
-	if err != nil {
-		return nil, err
+	endpoint, ok := FindEndpoint(c.Config(), name)
+	if !ok {
+		return nil, core.Setupf("transport %s is not defined in %s", name, c.Config().Path)
 	}
 	return c.driverFor(endpoint)
-}
-
-func (c *Connections) configured(name string) (processes.Endpoint, error) {
-	if endpoint, ok := FindEndpoint(c.Config(), name); ok {
-		return endpoint, nil
-	}
-	return processes.Endpoint{}, core.Setupf("transport %s is not defined in %s", name, c.Config().Path)
 }
 
 // FindEndpoint looks up a transport by name.
@@ -104,9 +99,6 @@ func (c *Connections) driverFor(endpoint processes.Endpoint) (core.Driver, error
 	if err != nil {
 		return nil, err
 	}
-	if pool.open == nil {
-		pool.open = map[processes.Endpoint]core.Driver{}
-	}
 	pool.open[endpoint] = driver
 	return driver, nil
 }
@@ -128,8 +120,7 @@ func (c *Connections) newDriver(endpoint processes.Endpoint) (core.Driver, error
 		server := config.TransportServer(endpoint)
 		// The password in endpoint.URL may be out of date: stores keep their config at a reload, and a child process
 		// inherits that config. So take the URL from the newest config that has the same server.
-		newest, _ := c.originOf(server)
-		target.URL = cmp.Or(newest.URL.Value, address)
+		target.URL = cmp.Or(c.originOf(server).URL.Value, address)
 		target.Credentials = c.Credentials(server)
 		target.TLS, err = endpoint.TLS.Config(c.loadTimeOf(endpoint))
 		if err != nil {
@@ -194,9 +185,6 @@ func (c *Connections) dialURL(endpoint processes.Endpoint) (string, error) {
 	broker, err := c.startEmbedded(endpoint)
 	if err != nil {
 		return "", err
-	}
-	if c.drivers.embedded == nil {
-		c.drivers.embedded = map[string]embeddedBroker{}
 	}
 	c.drivers.embedded[key] = broker
 	return broker.url, nil

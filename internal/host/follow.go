@@ -5,6 +5,7 @@ import (
 	"errors"
 	"reflect"
 
+	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/shared/setuperr"
 )
@@ -21,10 +22,7 @@ func FollowConfig[T any](s *Settings, name string, part func(*config.Config) T, 
 		go func() {
 			defer cancel()
 			for ctx.Err() == nil && reflect.DeepEqual(current, part(s.Config())) {
-				select {
-				case <-reloads:
-				case <-ctx.Done():
-				}
+				notify.Wait(ctx, reloads)
 			}
 		}()
 		if err := run(ctx, current); err != nil {
@@ -44,11 +42,6 @@ func FollowConfig[T any](s *Settings, name string, part func(*config.Config) T, 
 			}
 			return err
 		},
-		Reloaded: func(*config.Config) {
-			select {
-			case reloads <- struct{}{}:
-			default:
-			}
-		},
+		Reloaded: func(*config.Config) { notify.Wake(reloads) },
 	}
 }

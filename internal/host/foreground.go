@@ -1,9 +1,8 @@
 package host
 
 import (
+	"cmp"
 	"context"
-	"fmt"
-	"runtime/debug"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/builtin"
@@ -39,17 +38,9 @@ func (r *Runner) ForegroundHandler(process *config.Process, jobType string, comm
 	if err != nil {
 		return nil, err
 	}
-	return func(ctx context.Context, job *core.Job) (err error) {
-		defer func() {
-			value := recover()
-			if value != nil {
-				err = fmt.Errorf("panic: %v\n%s", value, debug.Stack())
-			}
-		}()
-		if job.MaxAttempts == 0 {
-			job.MaxAttempts = policy.MaxAttempts(job.Type)
-		}
-		return handler(r.handlerContext(ctx), job)
+	return func(ctx context.Context, job *core.Job) error {
+		job.MaxAttempts = cmp.Or(job.MaxAttempts, policy.MaxAttempts(job.Type))
+		return runRecovered(r.handlerContext(ctx), func(ctx context.Context) error { return handler(ctx, job) })
 	}, nil
 }
 

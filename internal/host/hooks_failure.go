@@ -2,10 +2,10 @@ package host
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/wait"
 )
 
 const (
@@ -15,11 +15,8 @@ const (
 	reportTimeout = 10 * time.Second
 )
 
-// FinalFailure has the fields of consumer.FinalFailure.
-type FinalFailure = core.FinalFailure
-
 // FailureFunc is told of a final failure.
-type FailureFunc func(context.Context, FinalFailure)
+type FailureFunc func(context.Context, core.FinalFailure)
 
 // OnFinalFailure adds a callback. Call it before the Host runs.
 func (h *Hooks) OnFinalFailure(report FailureFunc) {
@@ -28,18 +25,14 @@ func (h *Hooks) OnFinalFailure(report FailureFunc) {
 }
 
 // failureReporter returns core.Extension.Report, or nil if there is no callback. The callbacks get the values of ctx.
-func (h *Hooks) failureReporter(ctx context.Context, stopping <-chan struct{}) func(FinalFailure, func()) {
+func (h *Hooks) failureReporter(ctx context.Context, stopping <-chan struct{}) func(core.FinalFailure, func()) {
 	if len(h.onFailure) == 0 {
 		return nil
 	}
-	return func(failure FinalFailure, done func()) {
+	return func(failure core.FinalFailure, done func()) {
 		h.reports.Go(func() {
 			release := h.takeSlot(stopping)
-			var calls sync.WaitGroup
-			for _, report := range h.onFailure {
-				calls.Go(func() { report.callWithinLimit(ctx, failure) })
-			}
-			calls.Wait()
+			wait.Each(h.onFailure, func(_ int, report FailureFunc) { report.callWithinLimit(ctx, failure) })
 			release()
 			done()
 		})
@@ -60,7 +53,7 @@ func (h *Hooks) takeSlot(stopping <-chan struct{}) (release func()) {
 // AwaitReports follows the end of all engines. One that was aborted has not waited for its reports.
 func (h *Hooks) AwaitReports() { h.reports.Wait() }
 
-func (report FailureFunc) callWithinLimit(ctx context.Context, failure FinalFailure) {
+func (report FailureFunc) callWithinLimit(ctx context.Context, failure core.FinalFailure) {
 	ctx = context.WithValue(ctx, failedJobKey{}, failure.Job)
 	failure.Job = new(*failure.Job) // The callback may change its copy.
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/builtin"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/shared/eventlog"
@@ -188,18 +189,14 @@ func (h *Host) Run(ctx context.Context) error {
 
 // refusal asks the features about all processes at once, so that a store that hangs delays the start only once.
 func (h *Host) refusal(ctx context.Context, next *Roles, picked []*config.Process) error {
-	errs := make([]error, len(picked))
-	var asking sync.WaitGroup
-	for i, p := range picked {
-		asking.Go(func() {
-			for _, a := range h.runner.features.list {
-				if a.Refuse != nil && errs[i] == nil {
-					errs[i] = a.Refuse(ctx, next, p)
-				}
+	errs := wait.All(picked, func(p *config.Process) (err error) {
+		for _, a := range h.runner.features.list {
+			if a.Refuse != nil && err == nil {
+				err = a.Refuse(ctx, next, p)
 			}
-		})
-	}
-	asking.Wait()
+		}
+		return err
+	})
 	return cmp.Or(errs...)
 }
 

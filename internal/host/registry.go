@@ -120,12 +120,17 @@ func HandlerKind(entry config.Handler) (kind string, command []string) {
 
 // slots is how many jobs can run at once when every process is hosted.
 func slots(cfg *config.Config) int {
-	return slicex.Sum(cfg.Processes, func(process *config.Process) int { return max(process.Replicas, 1) * process.Concurrency })
+	return slicex.Sum(cfg.Processes, func(p *config.Process) int { return max(p.Replicas, 1) * p.Concurrency })
 }
 
 // FindHandler returns the config's handler for a pattern of a process. ok is false for a Go handler.
 func FindHandler(cfg *config.Config, process, pattern string) (entry config.Handler, ok bool) {
-	return slicex.Find(cfg.HandlersOf(process), func(entry config.Handler) bool { return entry.Pattern == pattern })
+	for _, entry := range cfg.HandlersOf(process) {
+		if entry.Pattern == pattern {
+			return entry, true
+		}
+	}
+	return config.Handler{Pattern: pattern}, false
 }
 
 // Patterns returns a registry for looking up the types of a process. Its config handlers cannot run.

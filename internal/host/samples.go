@@ -2,10 +2,10 @@ package host
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/wait"
 )
 
 // QueueSample is the result of Stats at some time. Readers share it, so they change nothing that it points to.
@@ -56,13 +56,7 @@ const SampleTimeout = 5 * time.Second
 type freshSamples struct{ queues *Queues }
 
 func (f freshSamples) Recent(ctx context.Context, processes ...string) []QueueSample {
-	all := make([]QueueSample, len(processes))
-	var counting sync.WaitGroup
-	for i, process := range processes {
-		counting.Go(func() { all[i] = f.Latest(ctx, process) })
-	}
-	counting.Wait()
-	return all
+	return wait.All(processes, func(process string) QueueSample { return f.Latest(ctx, process) })
 }
 
 func (f freshSamples) Latest(ctx context.Context, process string) QueueSample {

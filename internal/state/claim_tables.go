@@ -141,11 +141,7 @@ func (s claimTables) Acquire(ctx context.Context, lease time.Duration, claims ..
 		return s.acquireInSQL(ctx, lease, claims)
 	}
 	return withKeys(ctx, s, claims, func(keys Keys) []Status {
-		statuses := make([]Status, len(claims))
-		for i, c := range claims {
-			statuses[i] = keys.Acquire(c, lease)
-		}
-		return statuses
+		return slicex.Map(claims, func(c Claim) Status { return keys.Acquire(c, lease) })
 	})
 }
 

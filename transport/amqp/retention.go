@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 	"github.com/goconsumer/consumer/internal/shared/riskcheck"
@@ -61,10 +62,7 @@ func (s *source) checkRetention(ctx context.Context, c *broker.Conn) (ready []re
 			return nil, core.SetupKeyf("accept", "process %s: queue %q loses dead letters, since %s: agree to it with accept: [retention], or %s", t.Process, t.Dead, loss.Problem, loss.Fix)
 		}
 	}
-	for _, queue := range t.ReadyQueues() {
-		ready = append(ready, report.Of(queue))
-	}
-	return ready, nil
+	return slicex.Map(t.ReadyQueues(), report.Of), nil
 }
 
 func (s *source) logUnchecked(report retention.Report) {

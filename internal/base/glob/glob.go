@@ -5,6 +5,7 @@ package glob
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -117,10 +118,7 @@ func (t *Table) Find(jobType string) (value any, pattern string, ok bool) {
 
 // Patterns returns all names and patterns, sorted.
 func (t *Table) Patterns() []string {
-	all := make([]string, 0, len(t.exact)+len(t.globs))
-	for name := range t.exact {
-		all = append(all, name)
-	}
+	all := slices.AppendSeq(make([]string, 0, len(t.exact)+len(t.globs)), maps.Keys(t.exact))
 	for _, g := range t.globs {
 		all = append(all, g.pattern)
 	}

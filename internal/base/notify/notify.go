@@ -64,3 +64,13 @@ func (p *Pending) Zero() <-chan struct{} {
 	}
 	return empty
 }
+
+// IsClosed reports whether a channel that nobody sends on is closed.
+func IsClosed(ch <-chan struct{}) bool {
+	select {
+	case <-ch:
+		return true
+	default:
+		return false
+	}
+}

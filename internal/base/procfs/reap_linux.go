@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"syscall"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/base/wait"
 )
 
 // unclaimedScans is how long a zombie that may be a direct child is left for its owner.
@@ -20,13 +22,8 @@ const unclaimedScans = 60
 // next scan. The rest are reaped when nobody has waited for them for a minute.
 func ReapOrphans(ctx context.Context) {
 	var seen map[int]int
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(time.Second):
-			seen = reap(seen)
-		}
+	for wait.Sleep(ctx, time.Second) {
+		seen = reap(seen)
 	}
 }
 

@@ -1,4 +1,4 @@
-// Package wait has timers that respect a context.
+// Package wait has timers that respect a context, and waits for goroutines.
 package wait
 
 import (
@@ -21,17 +21,38 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 // Every calls f after each interval until ctx ends or stop is called. stop waits for a
 // running call.
 func Every(ctx context.Context, interval time.Duration, f func()) (stop func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	var running sync.WaitGroup
-	running.Go(func() {
+	return Start(ctx, func(ctx context.Context) {
 		for Sleep(ctx, interval) {
 			f()
 		}
 	})
+}
+
+// Start calls run on its own goroutine. stop ends its context, and waits for it.
+func Start(ctx context.Context, run func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() { run(ctx) })
 	return func() {
 		cancel()
 		running.Wait()
 	}
+}
+
+// Each calls f for all items at once, and waits for the calls.
+func Each[T any](items []T, f func(i int, item T)) {
+	var calls sync.WaitGroup
+	for i, item := range items {
+		calls.Go(func() { f(i, item) })
+	}
+	calls.Wait()
+}
+
+// All is Each for calls with a result. It returns those in the order of the items.
+func All[T, R any](items []T, f func(T) R) []R {
+	results := make([]R, len(items))
+	Each(items, func(i int, item T) { results[i] = f(item) })
+	return results
 }
 
 // WithGrace returns a context that ends grace after its parent, and at the latest after timeout.

@@ -6,10 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 )
@@ -56,11 +56,7 @@ func (b *Breakers) List(ctx context.Context, name string) ([]Status, error) {
 		selected = []*config.Process{p}
 	}
 	lists, errs := make([][]Status, len(selected)), make([]error, len(selected))
-	var reads sync.WaitGroup
-	for i, p := range selected {
-		reads.Go(func() { lists[i], errs[i] = b.list(ctx, p) })
-	}
-	reads.Wait()
+	wait.Each(selected, func(i int, p *config.Process) { lists[i], errs[i] = b.list(ctx, p) })
 	return append([]Status{}, slices.Concat(lists...)...), cmp.Or(errs...)
 }
 

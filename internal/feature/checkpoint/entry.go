@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
@@ -115,11 +116,4 @@ func (e *entry) needsCallLocked() bool {
 	return e.jobEnded || hasSaveToWrite
 }
 
-func (e *entry) isLost() bool {
-	select {
-	case <-e.lost:
-		return true
-	default:
-		return false
-	}
-}
+func (e *entry) isLost() bool { return notify.IsClosed(e.lost) }

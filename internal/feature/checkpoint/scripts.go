@@ -64,11 +64,7 @@ func (s scripts) remove(ctx context.Context, keys []string) error {
 }
 
 func callsOf(keys []string) []state.Call {
-	calls := make([]state.Call, len(keys))
-	for i, key := range keys {
-		calls[i].Key = key
-	}
-	return calls
+	return slicex.Map(keys, func(key string) state.Call { return state.Call{Key: key} })
 }
 
 func formatInt(n int64) string { return strconv.FormatInt(n, 10) }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/state/table"
 )
@@ -48,11 +49,7 @@ func (s tables) write(ctx context.Context, writes []write) ([]result, error) {
 	}
 	return state.Query(ctx, s.Store, func(tx *table.Tx) []result {
 		rows.LockRows(tx, keys...)
-		results := make([]result, len(writes))
-		for i, w := range writes {
-			results[i] = apply(tx, w)
-		}
-		return results
+		return slicex.Map(writes, func(w write) result { return apply(tx, w) })
 	})
 }
 

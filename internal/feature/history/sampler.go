@@ -175,14 +175,10 @@ func (s *sampler) countAll(ctx context.Context, queues []*queue, counted func(*q
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	ctx = pgsql.GatherReads(ctx)
-	var counting sync.WaitGroup
-	for _, q := range queues {
-		counting.Go(func() {
-			s.count(ctx, q)
-			counted(q)
-		})
-	}
-	counting.Wait()
+	wait.Each(queues, func(_ int, q *queue) {
+		s.count(ctx, q)
+		counted(q)
+	})
 }
 
 // countInTurn takes only a few unshared queues at once, because RabbitMQ and Kafka open a connection for each.

@@ -120,13 +120,7 @@ func (r *Reconciler) Wake() {
 }
 
 func (r *Reconciler) startInChild() {
-	ctx, cancel := context.WithCancel(context.Background())
-	var loop sync.WaitGroup
-	loop.Go(func() { _ = r.run(ctx) }) // It never fails.
-	r.stopChild = func() {
-		cancel()
-		loop.Wait()
-	}
+	r.stopChild = wait.Start(context.Background(), func(ctx context.Context) { _ = r.run(ctx) }) // It never fails.
 }
 
 func (r *Reconciler) close(context.Context) error {

@@ -44,11 +44,10 @@ type workerReport struct {
 // WorkersAttachment follows Attachment. It is on wherever there is a state store.
 func (f *Feature) WorkersAttachment() host.Attachment {
 	loadedAt := func(cfg *config.Config) time.Time { return cfg.Snapshot().LoadedAt }
-	a := host.FollowConfig(f.Settings, "tracking workers", loadedAt, func(ctx context.Context, _ time.Time) error {
+	return host.FollowConfig(f.Settings, "tracking workers", loadedAt, func(ctx context.Context, _ time.Time) error {
 		f.reportWorkers(ctx, f.Tracker)
 		return nil
 	})
-	return a
 }
 
 // sharedState returns nil unless the state store is on a server.

@@ -8,7 +8,9 @@ import (
 	"strings"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
+	"github.com/goconsumer/consumer/internal/shared/jobmatch"
 	"github.com/goconsumer/consumer/internal/shared/jobmeta"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -30,10 +32,7 @@ func (c *contentSearch) removeNotices(ctx context.Context) error {
 	if c.bulk.Tracker == nil || c.selection.Type != "" || c.selection.TypePattern != "" {
 		return nil
 	}
-	var inPayload []string
-	for _, condition := range c.Conditions {
-		inPayload = append(inPayload, "payload."+condition.String())
-	}
+	inPayload := slicex.Map(c.Conditions, func(condition jobmatch.Condition) string { return "payload." + condition.String() })
 	notices := tracking.Selection{Process: c.selection.Process, Type: jobmeta.NoticeType, Where: strings.Join(inPayload, " ")}
 	return c.bulk.Queries.Select(ctx, notices, tracking.States(), func(refs []track.Ref) error {
 		var handled []string

@@ -68,19 +68,13 @@ func (r *Results) await(ctx context.Context, id string) (tracking.Job, error) {
 
 // Start collects until stop is called.
 func (r *Results) Start(ctx context.Context) (stop func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	var loop sync.WaitGroup
-	loop.Go(func() {
+	return wait.Start(ctx, func(ctx context.Context) {
 		for wait.Sleep(ctx, collectInterval) {
 			for ids := range slices.Chunk(r.openIDs(), track.MaxSelectedIDs) {
 				r.collect(ctx, ids)
 			}
 		}
 	})
-	return func() {
-		cancel()
-		loop.Wait()
-	}
 }
 
 func (r *Results) openIDs() []string {

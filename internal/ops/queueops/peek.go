@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
@@ -87,10 +88,9 @@ func Peek(ctx context.Context, roles *host.Roles, name string, query PeekQuery) 
 		handlers, _ = core.NewRegistry().View(nil)
 	}
 	blocked := manage.ReadBlockedKeys(ctx, roles.Queues, process)
-	messages := make([]PeekedMessage, len(stored))
-	for i, message := range stored {
-		messages[i] = peek(ctx, process, handlers, blocked, message.Delivery())
-	}
+	messages := slicex.Map(stored, func(message transport.StoredJob) PeekedMessage {
+		return peek(ctx, process, handlers, blocked, message.Delivery())
+	})
 	return messages, ctx.Err()
 }
 

@@ -5,14 +5,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/slicex"
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/base/writeerr"
 	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/processes"
 )
 
 func brokersFull(_ context.Context, f *facts) (problems []Problem, unknown error) {
@@ -73,12 +74,7 @@ func (f *facts) processesOn(transport string) (names []string) {
 
 // probeWrites does not wait for the sample, in which a broker that hangs would use up the time of the others.
 func probeWrites(ctx context.Context, f *facts) map[string]error {
-	errs := make([]error, len(f.config.Transports))
-	var group sync.WaitGroup
-	for i, endpoint := range f.config.Transports {
-		group.Go(func() { errs[i] = probeWrite(ctx, f, endpoint.Name) })
-	}
-	group.Wait()
+	errs := wait.All(f.config.Transports, func(endpoint processes.Endpoint) error { return probeWrite(ctx, f, endpoint.Name) })
 	byTransport := map[string]error{}
 	for i, endpoint := range f.config.Transports {
 		byTransport[endpoint.Name] = errs[i]

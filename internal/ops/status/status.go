@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/observe"
 	"github.com/goconsumer/consumer/internal/pgsql"
@@ -216,10 +217,7 @@ func (s *Summary) addUnchecked(kind, reason string) {
 // conclude sets the members that follow from the problems.
 func (s *Summary) conclude() {
 	s.Status = s.highestSeverity()
-	s.Incidents = []Incident{}
-	for _, problems := range Group(s.Problems) {
-		s.Incidents = append(s.Incidents, NewIncident(problems))
-	}
+	s.Incidents = slicex.Map(Group(s.Problems), NewIncident)
 }
 
 func (s *Summary) highestSeverity() string {

@@ -6,9 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/base/writeerr"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/databases"
@@ -134,13 +134,7 @@ func probeStores(ctx context.Context, f *facts) []storeHealth {
 	for _, entry := range f.databasesInUse() {
 		probes = append(probes, func() storeHealth { return probeDatabase(ctx, f.service.Databases, entry) })
 	}
-	all := make([]storeHealth, len(probes))
-	var group sync.WaitGroup
-	for i, probe := range probes {
-		group.Go(func() { all[i] = f.withWriteErrors(probe()) })
-	}
-	group.Wait()
-	return all
+	return wait.All(probes, func(probe func() storeHealth) storeHealth { return f.withWriteErrors(probe()) })
 }
 
 func storesDown(ctx context.Context, f *facts) (problems []Problem, unknown error) {

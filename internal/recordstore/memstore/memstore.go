@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/recordstore"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 )
@@ -80,10 +81,7 @@ func (s *Store) Modify(_ context.Context, ids []string, _ bool, edit recordstore
 }
 
 func (s *Store) modifyLocked(ids []string, edit recordstore.Editor) {
-	entries := make(jobrecord.Encoded, len(ids))
-	for i, id := range ids {
-		entries[i] = s.entries[id].data
-	}
+	entries := jobrecord.Encoded(slicex.Map(ids, func(id string) string { return s.entries[id].data }))
 	changes := edit(ids, entries)
 	for i := range changes {
 		s.apply(&changes[i])

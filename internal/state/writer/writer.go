@@ -10,6 +10,7 @@ import (
 	"errors"
 	"sync"
 
+	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/base/wait"
 )
 
@@ -48,14 +49,7 @@ func (w *Writer) Close(ctx context.Context) error {
 	return w.lost
 }
 
-func (w *Writer) isClosing() bool {
-	select {
-	case <-w.closing:
-		return true
-	default:
-		return false
-	}
-}
+func (w *Writer) isClosing() bool { return notify.IsClosed(w.closing) }
 
 func (w *Writer) noteLoss(err error) {
 	w.mu.Lock()

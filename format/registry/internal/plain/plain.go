@@ -3,11 +3,11 @@ package plain
 
 import (
 	"encoding/base64"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"math"
 	"strconv"
+	"uuid"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
@@ -32,10 +32,7 @@ func AppendBytes(dst, data []byte) []byte {
 }
 
 // UUID returns the usual text form of id.
-func UUID(id [16]byte) string {
-	digits := hex.EncodeToString(id[:])
-	return digits[:8] + "-" + digits[8:12] + "-" + digits[12:16] + "-" + digits[16:20] + "-" + digits[20:]
-}
+func UUID(id [16]byte) string { return uuid.UUID(id).String() }
 
 // AppendFloat appends the shortest number that reads back as f, which has 32 or 64 bits. JSON has no
 // numbers for NaN and the infinities, so they become strings.

@@ -181,13 +181,11 @@ func (qs *Queries) WorkTime(ctx context.Context) (time.Duration, error) {
 
 // AreCancelled reports which of the messages in a process's queue a worker would drop.
 func (qs *Queries) AreCancelled(ctx context.Context, process string, jobs []*core.Job) ([]bool, error) {
-	cancelled, ids := make([]bool, len(jobs)), make([]string, len(jobs))
+	cancelled := make([]bool, len(jobs))
 	if len(jobs) == 0 {
 		return cancelled, nil
 	}
-	for i, job := range jobs {
-		ids[i] = job.ID
-	}
+	ids := slicex.Map(jobs, func(job *core.Job) string { return job.ID })
 	markers, err := qs.store.markers(ctx, ids)
 	for i, job := range jobs {
 		cancelled[i], _ = markers[job.ID].Cancels(new(qs.recorder.undelivered(process, job)))

@@ -127,7 +127,7 @@ func (s entryStore) loadKeys(ctx context.Context, keys []string) (map[string]*jo
 // modifyListed edits those of the listed records that are still in a state.
 func (s entryStore) modifyListed(ctx context.Context, found []recordstore.Listed, state tracking.State, fn func(*jobrecord.Edit)) error {
 	keys := keysOf(found)
-	return s.modify(ctx, distinct(idsOf(keys)), func(n *jobrecord.Entry) {
+	return s.modify(ctx, distinct(slicex.Map(keys, jobrecord.IDOf)), func(n *jobrecord.Entry) {
 		for _, e := range n.Records {
 			if e.Visible() && tracking.State(e.State) == state && (len(n.Records) == 1 || slices.Contains(keys, e.Key())) {
 				fn(e)
@@ -141,11 +141,6 @@ func (s entryStore) eraseErrors(ctx context.Context, ids recordstore.IDSet) erro
 		return nil
 	}
 	return storeError(s.EraseErrors(ctx, ids))
-}
-
-// idsOf returns the job id in each key.
-func idsOf(keys []string) []string {
-	return slicex.Map(keys, jobrecord.IDOf)
 }
 
 func distinct(ids []string) []string { return slices.Compact(slices.Sorted(slices.Values(ids))) }

@@ -5,6 +5,7 @@ import (
 	"hash/fnv"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/recordstore"
 	"github.com/goconsumer/consumer/internal/shared/jobmatch"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
@@ -42,9 +43,7 @@ type indexingBackend struct {
 
 func newIndexingBackend(backend recordstore.Backend, fields []jobmatch.Field) *indexingBackend {
 	b := &indexingBackend{Backend: backend, fields: fields}
-	for _, field := range fields {
-		b.names = append(b.names, field.Name)
-	}
+	b.names = slicex.Map(fields, func(field jobmatch.Field) string { return field.Name })
 	return b
 }
 

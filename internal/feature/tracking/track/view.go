@@ -88,8 +88,7 @@ func newest(records []*jobrecord.Edit) *jobrecord.Edit {
 
 // onlyRecord returns the record that a request means. One process has several only after a move, or for CloudEvents.
 func onlyRecord(n *jobrecord.Entry, records []*jobrecord.Edit) (*jobrecord.Edit, error) {
-	processes := slicex.Map(records, func(e *jobrecord.Edit) string { return e.Process })
-	processes = distinct(processes)
+	processes := distinct(slicex.Map(records, func(e *jobrecord.Edit) string { return e.Process }))
 	switch len(processes) {
 	case 0:
 		return nil, notFound(n.ID)

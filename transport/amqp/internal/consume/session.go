@@ -10,6 +10,7 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
 )
 
@@ -140,14 +141,7 @@ func (s *Session) Track(d amqp091.Delivery) *Delivery {
 }
 
 // Stale reports whether the session has ended.
-func (s *Session) Stale() bool {
-	select {
-	case <-s.Lost:
-		return true
-	default:
-		return false
-	}
-}
+func (s *Session) Stale() bool { return notify.IsClosed(s.Lost) }
 
 // watch reads the channel's notifications until it is closed.
 func (s *Session) watch(closes <-chan *amqp091.Error, cancels <-chan string) {

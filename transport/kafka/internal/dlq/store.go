@@ -7,6 +7,7 @@ import (
 	"maps"
 
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
@@ -62,10 +63,7 @@ func (l *Store) visit(ctx context.Context, adm *cluster.Admin, visit func(deadle
 		if err != nil || len(letters) == 0 {
 			return err
 		}
-		page := &entryPage{writer: w, entries: make([]*deadletter.Entry, len(letters))}
-		for i, letter := range letters {
-			page.entries[i] = entryOf(letter)
-		}
+		page := &entryPage{writer: w, entries: slicex.Map(letters, entryOf)}
 		switch err := visit(page); {
 		case err == deadletter.ErrEnough:
 			return nil

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
 	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
@@ -73,14 +74,7 @@ func (m *member) markJoined() {
 	s.health.SetJoined(m.role, true)
 }
 
-func (m *member) hasJoined() bool {
-	select {
-	case <-m.joined:
-		return true
-	default:
-		return false
-	}
-}
+func (m *member) hasJoined() bool { return notify.IsClosed(m.joined) }
 
 // OnBrokerWrite makes the peer rejoin when a new member sends JoinGroup. A peer that is still
 // in its own first join rejoins in markJoined.

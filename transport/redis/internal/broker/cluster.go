@@ -11,6 +11,8 @@ import (
 	"sync"
 
 	goredis "github.com/redis/go-redis/v9"
+
+	"github.com/goconsumer/consumer/internal/base/slicex"
 )
 
 // cluster routes commands in a Redis Cluster. It replaces go-redis's ClusterClient, which
@@ -91,11 +93,7 @@ func (p *Pool) Masters() []*goredis.Client {
 		addrs = append(addrs, r.master)
 	}
 	slices.Sort(addrs)
-	var masters []*goredis.Client
-	for _, addr := range slices.Compact(addrs) {
-		masters = append(masters, c.clientLocked(addr))
-	}
-	return masters
+	return slicex.Map(slices.Compact(addrs), c.clientLocked)
 }
 
 // routeLocked returns the master of a slot or else the only known node. It returns "" if a live node must be found first.

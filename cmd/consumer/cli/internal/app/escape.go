@@ -53,6 +53,3 @@ func QuoteUnsafe(id string) string {
 	}
 	return id
 }
-
-// SafeJSON is for all JSON that a command prints. A pipe or a file often ends in a terminal too.
-func SafeJSON(text []byte) []byte { return rawjson.ForTerminal(text) }

@@ -67,7 +67,7 @@ func (a *JSONArray) Add(element any) error {
 		return err
 	}
 	a.Count++
-	_, err = fmt.Fprintf(a.Out, "%s%s", separator, SafeJSON(text))
+	_, err = fmt.Fprintf(a.Out, "%s%s", separator, rawjson.ForTerminal(text))
 	return err
 }
 
@@ -108,7 +108,7 @@ func WriteJSON(w io.Writer, v any) error {
 	if err := enc.Encode(v); err != nil {
 		return err
 	}
-	return rawjson.WriteIndented(w, SafeJSON(text.Bytes()))
+	return rawjson.WriteIndented(w, rawjson.ForTerminal(text.Bytes()))
 }
 
 // NewTable returns a borderless table with a header row.

@@ -15,6 +15,7 @@ import (
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/jobcmd"
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 	"github.com/goconsumer/consumer/internal/builtin"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/deadops"
@@ -108,7 +109,7 @@ func debug(p *app.Program, cmd *cobra.Command, flags debugFlags, command []strin
 	// Outside an engine, a load cannot fail.
 	checkpoint, _ := jobrun.LoadCheckpoint(ctx)
 	if checkpoint != nil {
-		report.print("checkpoint", string(app.SafeJSON(deadops.OneLine(checkpoint))))
+		report.print("checkpoint", string(rawjson.ForTerminal(deadops.OneLine(checkpoint))))
 	}
 	return report.finish(job, result)
 }
@@ -176,7 +177,7 @@ func (r *debugReport) Progress(done, total int64, data json.RawMessage) {
 func (r *debugReport) Log(line string) { r.print("log", line) }
 
 func (r *debugReport) Result(value json.RawMessage) {
-	r.print("result", string(app.SafeJSON(deadops.OneLine(value))))
+	r.print("result", string(rawjson.ForTerminal(deadops.OneLine(value))))
 }
 
 func (r *debugReport) print(label, text string) {

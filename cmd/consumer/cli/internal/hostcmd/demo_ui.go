@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/shop"
 	"github.com/goconsumer/consumer/internal/base/usertoken"
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/observe"
@@ -104,15 +105,10 @@ func shareEmbeddedBrokers(p *app.Program) (stop func()) {
 func runUntilOneEnds(ctx context.Context, tasks []func(context.Context) error) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	errs := make([]error, len(tasks))
-	var wg sync.WaitGroup
-	for i, task := range tasks {
-		wg.Go(func() {
-			defer stop()
-			errs[i] = task(ctx)
-		})
-	}
-	wg.Wait()
+	errs := wait.All(tasks, func(task func(context.Context) error) error {
+		defer stop()
+		return task(ctx)
+	})
 	return errors.Join(errs...)
 }
 

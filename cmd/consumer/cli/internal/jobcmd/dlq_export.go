@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/ops/manage"
 )
@@ -71,7 +72,7 @@ func (r *recordPrinter) add(e *deadletter.Entry) error {
 		r.line = append(r.line, '\n')
 	}
 	r.count++
-	_, err := r.out.Write(app.SafeJSON(r.line))
+	_, err := r.out.Write(rawjson.ForTerminal(r.line))
 	return err
 }
 

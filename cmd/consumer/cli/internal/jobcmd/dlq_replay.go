@@ -12,6 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -172,7 +173,7 @@ func (d *dlqChange) printJobs() error {
 			return err
 		}
 		line := deadops.OneLine(job.As(d.Process.Format).Append(nil))
-		_, err = fmt.Fprintf(out, "%s\n", app.SafeJSON(line))
+		_, err = fmt.Fprintf(out, "%s\n", rawjson.ForTerminal(line))
 		if err != nil {
 			return err
 		}

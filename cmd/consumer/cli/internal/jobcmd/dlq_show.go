@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/ops/manage"
 )
@@ -86,7 +87,7 @@ func printDeadDetails(cmd *cobra.Command, found []manage.DeadDetail) error {
 			t.AppendRow([]any{"unreadable", e.Unreadable})
 		}
 		t.Render()
-		text := string(app.SafeJSON(deadops.OneLine(e.Job)))
+		text := string(rawjson.ForTerminal(deadops.OneLine(e.Job)))
 		if e.Job == nil {
 			text = fmt.Sprintf("%q", e.Raw)
 		}

@@ -9,6 +9,7 @@ import (
 	"io"
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -69,7 +70,7 @@ func (p *publishPrinter) finished(record tracking.Job) error {
 	if p.array != nil {
 		return cmp.Or(p.array.Add(job), p.flush())
 	}
-	fmt.Fprintln(p.out, cmp.Or(string(app.SafeJSON(job.Result)), "null"))
+	fmt.Fprintln(p.out, cmp.Or(string(rawjson.ForTerminal(job.Result)), "null"))
 	return p.flush()
 }
 
