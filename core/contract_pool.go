@@ -35,15 +35,15 @@ func (r *Registry) HandlePool(pattern string, pool Pool, mw ...Middleware) error
 	return nil
 }
 
-// BulkPool is a Pool whose workers take several jobs in one call. Its Size counts calls.
-type BulkPool interface {
+// bulkPool is a Pool whose workers take several jobs in one call. Its Size counts calls.
+type bulkPool interface {
 	Pool
 	// HandleBulk runs one call; see [HandleBulk].
 	HandleBulk(ctx context.Context, jobs []BulkJob[[]byte]) error
 }
 
-// HandleBulkPool is [HandleBulk] for a [BulkPool].
-func (r *Registry) HandleBulkPool(pattern string, options BulkOptions, pool BulkPool, mw ...Middleware) error {
+// HandleBulkPool is [HandleBulk] for a [Pool] that also has the method HandleBulk.
+func (r *Registry) HandleBulkPool(pattern string, options BulkOptions, pool bulkPool, mw ...Middleware) error {
 	if pool == nil {
 		return r.Handle(pattern, nil)
 	}

@@ -23,16 +23,28 @@ import (
 type brokers map[string]*drivertest.Memory
 
 func (b brokers) options() processes.Options {
-	opts := processes.Options{
-		Logger: slog.New(slog.DiscardHandler),
-		Drivers: map[string]func(processes.Endpoint) (core.Driver, error){"memory": func(e processes.Endpoint) (core.Driver, error) {
-			return b[strings.TrimPrefix(e.URL, "memory://")].Open(), nil
-		}},
-	}
-	for name := range b {
+	drivers := map[string]core.Driver{}
+opts := processes.Options{Logger: slog.New(slog.DiscardHandler), Resources: resources{drivers: drivers}}
+for name, broker := range b {
+drivers[name] = broker.Open()
 		opts.Endpoints = append(opts.Endpoints, processes.Endpoint{Name: name, URL: "memory://" + name})
 	}
 	return opts
+}
+
+// resources has a driver for each endpoint name, and a sink for the dead letters on the transport "other".
+type resources struct {
+drivers map[string]core.Driver
+other core.DeadSink
+}
+
+func (r resources) Driver(e processes.Endpoint) (core.Driver, error) { return r.drivers[e.Name], nil }
+
+func (r resources) DeadSink(s processes.Spec) (core.DeadSink, error) {
+if s.DeadLetter.Transport != "other" {
+return nil, nil
+}
+return r.other, nil
 }
 
 // ledger counts the runs of each job.
@@ -409,12 +421,7 @@ func TestDeadLettersGoToTheConfiguredSink(t *testing.T) {
 				var elsewhere sink
 				opts := b.options()
 				opts.Registry = registry
-				opts.DeadSink = func(e processes.Endpoint, _ core.Driver, s processes.Spec) (core.DeadSink, error) {
-					if e.Name != "other" || s.DeadLetter.Prefix != "job:dead:" {
-						t.Errorf("asked for a sink on %s with %+v", e.Name, s.DeadLetter)
-					}
-					return &elsewhere, nil
-				}
+				opts.Resources = resources{drivers: opts.Resources.(resources).drivers, other: &elsewhere}
 				m := mustNew(t, opts, processes.Spec{Name: "p", Transport: "m", Queue: "q", DeadLetter: c.dead})
 				push(b["m"], "q", 0, 2)
 				stop := start(t, m)
@@ -430,50 +437,26 @@ func TestDeadLettersGoToTheConfiguredSink(t *testing.T) {
 	}
 }
 
-func TestInspectorWithoutAConfigUsesTheBroker(t *testing.T) {
-	t.Parallel()
-	b, ctx := brokers{"m": drivertest.NewMemory(drivertest.Republishing())}, t.Context()
-	// This program has neither the handlers nor a way to start child processes.
-	spec := processes.Spec{Name: "p", Transport: "m", Queue: "q", Types: []string{"other.*"}, Isolation: supervision.IsolationOS}
-	spec.DeadLetter.Driver = supervision.DeadLogOnly
-	inspector, err := processes.NewInspector([]processes.Spec{spec}, b.options())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer inspector.Close()
-	push(b["m"], "q", 0, 3)
-	stats, err := inspector.Stats(ctx, "p")
-	if err != nil || stats.Ready == nil || *stats.Ready != 3 || stats.Dead != nil {
-		t.Errorf("got %+v, %v", stats, err)
-	}
-	_, err = inspector.DeadLetters(ctx, "p")
-	if !errors.Is(err, errors.ErrUnsupported) {
-		t.Errorf("dead letters that are only logged: %v", err)
-	}
-	err = inspector.Pause(ctx, "none")
-	if _, ok := errors.AsType[*supervision.UnknownProcessError](err); !ok {
-		t.Errorf("unknown process: %v", err)
-	}
+
+
+func TestInspectorRefusesAnUnknownProcess(t *testing.T) {
+t.Parallel()
+inspector := processes.NewInspector([]processes.Spec{{Name: "p"}}, nil)
+err := inspector.Pause(t.Context(), "none")
+if _, isUnknown := errors.AsType[*supervision.UnknownProcessError](err); !isUnknown {
+t.Errorf("got %v", err)
+}
 }
 
-func TestInspectUsesTheBrokerOfTheProcess(t *testing.T) {
-	t.Parallel()
-	b := brokers{"m": drivertest.NewMemory(drivertest.Republishing())}
-	m := mustNew(t, b.options(), processes.Spec{Name: "p", Transport: "m", Queue: "q"})
-	push(b["m"], "q", 0, 3)
-	stats, err := m.Inspect(t.Context(), "p")
-	if err != nil || stats.Ready == nil || *stats.Ready != 3 {
-		t.Errorf("got %+v, %v", stats, err)
-	}
-	_, err = m.Inspect(t.Context(), "none")
-	if _, unknown := errors.AsType[*supervision.UnknownProcessError](err); !unknown {
-		t.Errorf("unknown process: %v", err)
-	}
-	m.Abort()
-	if err := m.Run(t.Context()); err != nil {
-		t.Errorf("run: %v", err)
-	}
-	if _, err := m.Inspect(t.Context(), "p"); !errors.Is(err, core.ErrClosed) {
-		t.Errorf("after the end: %v", err)
-	}
+func TestAManagerUsesNoDriverAfterItsEnd(t *testing.T) {
+t.Parallel()
+b := brokers{"m": drivertest.NewMemory(drivertest.Republishing())}
+m := mustNew(t, b.options(), processes.Spec{Name: "p", Transport: "m", Queue: "q"})
+m.Abort()
+if err := m.Run(t.Context()); err != nil {
+t.Errorf("run: %v", err)
+}
+if err := m.Pause(t.Context(), "p"); !errors.Is(err, core.ErrClosed) {
+t.Errorf("after the end: %v", err)
+}
 }

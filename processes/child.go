@@ -20,11 +20,11 @@ import (
 	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
 
-// ChildFunc returns the Launcher of a replica.
-type ChildFunc func(s Spec, replica int) (Launcher, error)
-
 // Launcher runs a replica in a child process.
 type Launcher func(r *replica, recycler *recycler, watch core.Listener) engine
+
+// childFunc returns the Launcher of a replica.
+type childFunc = func(s Spec, replica int) (Launcher, error)
 
 // Launch returns the Launcher of a command. Only its callers link the code for child processes.
 func Launch(command supervision.Child) Launcher {

@@ -72,7 +72,7 @@ func childMain() int {
 	log := slog.New(slog.NewTextHandler(os.NewFile(4, "log"), nil))
 	m, err := New([]Spec{{Name: "p", Transport: "m", Queue: "q", Concurrency: 1}}, Options{
 		Endpoints: []Endpoint{{Name: "m", URL: "memory://"}},
-		Drivers:   map[string]driverFunc{"memory": func(Endpoint) (core.Driver, error) { return broker.Open(), nil }},
+		Resources: oneDriver{broker.Open()},
 		Registry:  registry, Listeners: []core.Listener{link.Listener()}, Logger: log, FirstReplica: 1,
 	})
 	if err != nil {
@@ -125,7 +125,7 @@ func newParent(t *testing.T, setup string, change ...func(*Spec)) *parent {
 	}
 	p.Manager, err = New([]Spec{spec}, Options{
 		Endpoints: []Endpoint{{Name: "m", URL: "memory://"}},
-		Drivers:   map[string]driverFunc{"memory": func(Endpoint) (core.Driver, error) { return nil, errors.ErrUnsupported }},
+		Resources: oneDriver{},
 		Logger:    slog.New(slog.NewTextHandler(&p.log, nil)),
 		Child: func(_ Spec, replica int) (Launcher, error) {
 			setups := strings.Split(setup, "|") // one per replica
@@ -355,7 +355,7 @@ func TestOrphanedChildAbortsAndRequeuesItsJobs(t *testing.T) {
 	}
 	m, err := New([]Spec{{Name: "p", Transport: "m", Queue: "q", ShutdownTimeout: time.Hour}}, Options{
 		Endpoints: []Endpoint{{Name: "m", URL: "memory://"}},
-		Drivers:   map[string]driverFunc{"memory": func(Endpoint) (core.Driver, error) { return broker.Open(), nil }},
+		Resources: oneDriver{broker.Open()},
 		Registry:  registry, Listeners: []core.Listener{link.Listener()}, Logger: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {

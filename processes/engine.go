@@ -3,6 +3,7 @@ package processes
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/mask"
@@ -40,7 +41,7 @@ func (r *replica) newEngine(ctx context.Context, recycler *recycler, watch core.
 		}
 		return launch(r, recycler, watch), func() {}, nil
 	}
-	driver, err := p.host.drivers.open(p.endpoint)
+	driver, err := p.driver()
 	if err != nil {
 		return nil, nil, err
 	}
@@ -68,6 +69,9 @@ func (r *replica) newEngine(ctx context.Context, recycler *recycler, watch core.
 	}
 	return engine, func() { r.closePublisher(publisher) }, nil
 }
+
+// closeTimeout bounds how long a publisher may take to close.
+const closeTimeout = 2 * time.Second
 
 func (r *replica) closePublisher(publisher *core.Publisher) {
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)

@@ -97,7 +97,6 @@ type fakeDriver struct {
 	mu     sync.Mutex
 	opened int
 	closed int
-	ended  int
 }
 
 func (d *fakeDriver) OpenSource(context.Context, core.Binding, core.Notices) (core.Source, error) {
@@ -111,12 +110,7 @@ func (d *fakeDriver) OpenPublisher(context.Context, core.Binding) (core.PublishP
 	return fakePort{d}, nil
 }
 
-func (d *fakeDriver) Close(context.Context) error {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.ended++
-	return nil
-}
+func (*fakeDriver) Close(context.Context) error { return nil }
 
 // fakePauser simulates a broker that pauses queues and notifies the engines after a delay.
 type fakePauser struct {
@@ -145,22 +139,30 @@ type host struct {
 	*Manager
 	driver  *fakeDriver
 	pauser  *fakePauser // if set, replaces the driver
-	made    int         // drivers
 	mu      sync.Mutex
 	engines map[string][]*fakeEngine
 }
+
+func (h *host) Driver(Endpoint) (core.Driver, error) {
+if h.pauser != nil {
+return h.pauser, nil
+}
+return h.driver, nil
+}
+
+func (*host) DeadSink(Spec) (core.DeadSink, error) { return nil, nil }
+
+// oneDriver is Resources with the same driver for every endpoint.
+type oneDriver struct{ driver core.Driver }
+
+func (r oneDriver) Driver(Endpoint) (core.Driver, error) { return r.driver, nil }
+func (oneDriver) DeadSink(Spec) (core.DeadSink, error) { return nil, nil }
 
 func newHost(t *testing.T, opts Options, scripts map[string]script, specs ...Spec) *host {
 	t.Helper()
 	h := &host{driver: &fakeDriver{}, engines: map[string][]*fakeEngine{}}
 	opts.Endpoints = []Endpoint{{Name: "t", URL: "fake://host"}}
-	opts.Drivers = map[string]driverFunc{"fake": func(Endpoint) (core.Driver, error) {
-		h.made++
-		if h.pauser != nil {
-			return h.pauser, nil
-		}
-		return h.driver, nil
-	}}
+	opts.Resources = h
 	if opts.Logger == nil {
 		opts.Logger = slog.New(slog.DiscardHandler)
 	}

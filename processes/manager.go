@@ -19,31 +19,23 @@ import (
 	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
 
-// driverFunc creates the driver for an endpoint. It must not wait for the broker. A
-// *core.SetupError stops the processes on that endpoint.
-type driverFunc = func(e Endpoint) (core.Driver, error)
-
 // Options holds the settings shared by all processes of a host.
 type Options struct {
 	Endpoints   []Endpoint
-	Drivers     map[string]driverFunc // the keys are URL schemes: redis, rediss, embedded, …
-	Resources   Resources             // replaces Drivers and DeadSink if it is set
-	Registry    *core.Registry        // nil = an empty one
+	Resources   Resources      // required
+	Registry    *core.Registry // nil = an empty one
 	Listeners   []core.Listener
 	Hooks       Hooks
 	GiveUpAfter time.Duration // Run fails with a *supervision.GiveUpError if a process is not ready for this long; 0 = never
 	Logger      *slog.Logger  // default slog.Default()
 
-	// DeadSink creates a dead-letter sink on the Redis endpoint e, whose driver is d, for a process on another
-	// transport. It is required for dead_letter.driver: redis_list there.
-	DeadSink func(e Endpoint, d core.Driver, s Spec) (core.DeadSink, error)
 	// Extensions return the hooks of optional features for one process; the first is outermost. They are called
 	// whenever a replica starts, in the OS process that runs the handlers, and must not block.
 	Extensions []func(Spec) core.Extension
 	// Registries replace Registry for some processes, by name.
 	Registries map[string]*core.Registry
 
-	Child        ChildFunc       // required for supervision.IsolationOS
+	Child        childFunc       // required for supervision.IsolationOS
 	Relayed      []core.Listener // receive the events of child processes, without Event.Job
 	FirstReplica int             // the index of the replica that a child process runs
 	// Flush is called when a shutdown has stopped all processes, to write what they have left in buffers. Its context
@@ -54,9 +46,8 @@ type Options struct {
 // Manager supervises processes. Create it with New and call Run once. All other methods are
 // safe for concurrent use before, during and after Run.
 type Manager struct {
-	opts    Options
-	drivers *drivers
-	gate    *suspectgate.Gate
+	opts Options
+	gate *suspectgate.Gate
 
 	// newEngine is replaced in tests.
 	newEngine func(core.EngineConfig) (engine, error)
@@ -66,6 +57,8 @@ type Manager struct {
 	stop     context.CancelFunc
 	aborted  context.Context // cancelled by Abort
 	abort    context.CancelFunc
+
+	hasEnded atomic.Bool // Run has returned
 
 	// pastStart is the set of the processes that have been ready, or that a reload has started or kept, by name.
 	pastStart sync.Map
@@ -97,11 +90,9 @@ type slot struct {
 // per problem.
 func New(specs []Spec, opts Options) (*Manager, error) {
 	opts.Logger = cmp.Or(opts.Logger, slog.Default())
-	if opts.Registry == nil {
-		opts.Registry = core.NewRegistry()
-	}
+	opts.Registry = cmp.Or(opts.Registry, core.NewRegistry())
 	m := &Manager{
-		opts: opts, drivers: newDrivers(opts.Drivers, opts.Resources), gate: suspectgate.New(), changed: make(chan struct{}, 1),
+		opts: opts, gate: suspectgate.New(), changed: make(chan struct{}, 1),
 		started:   make(chan struct{}),
 		newEngine: func(cfg core.EngineConfig) (engine, error) { return core.NewEngine(cfg) },
 	}
@@ -167,7 +158,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	if requested && m.opts.Flush != nil {
 		m.flush(<-stoppedAt)
 	}
-	m.drivers.close(m.opts.Logger)
+	m.hasEnded.Store(true)
 	return m.exitError(requested)
 }
 

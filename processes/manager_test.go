@@ -95,8 +95,8 @@ func TestAProcessIsReadyOnceAllItsReplicasAre(t *testing.T) {
 		for _, e := range h.started("p") {
 			gates[e.cfg.Gate] = true
 		}
-		if len(gates) != 1 || h.made != 1 {
-			t.Errorf("%d gates and %d drivers, want one of each", len(gates), h.made)
+		if len(gates) != 1{
+			t.Errorf("%d gates, want one", len(gates))
 		}
 		if err := stop(); err != nil {
 			t.Errorf("stop: %v", err)
@@ -400,18 +400,17 @@ func TestNewReportsAllErrors(t *testing.T) {
 		{Name: "a", Queue: "q", Transport: "t"},
 		{Name: "a", Queue: "q", Transport: "t"},
 		{Name: "b", Queue: "q", Transport: "none"},
-		{Name: "c", Queue: "q", Transport: "odd"},
 		{Name: "d", Queue: "q", Transport: "t", DeadLetter: DeadLetter{Driver: supervision.DeadRedisList, Transport: "nowhere"}},
 		{Name: "e", Queue: "q", Transport: "t", Isolation: supervision.IsolationOS},
 		{Name: "f", Queue: "q", Transport: "t", MemoryLimit: 1 << 20},
 	}, Options{
-		Endpoints: []Endpoint{{Name: "t", URL: "fake://h"}, {Name: "odd", URL: "odd://:hush-hush@h"}},
-		Drivers:   map[string]driverFunc{"fake": func(Endpoint) (core.Driver, error) { return &fakeDriver{}, nil }},
+		Endpoints: []Endpoint{{Name: "t", URL: "fake://:hush-hush@h"}},
+		Resources: oneDriver{&fakeDriver{}},
 	})
 	if supervision.ExitCode(err) != supervision.ExitConfig {
 		t.Errorf("exit code %d, want %d", supervision.ExitCode(err), supervision.ExitConfig)
 	}
-	for _, want := range []string{"duplicate process name a", `no transport named "none"`, "no driver for odd://", `no transport named "nowhere"`, "isolation: goroutine", "need isolation: os"} {
+	for _, want := range []string{"duplicate process name a", `no transport named "none"`,`no transport named "nowhere"`, "isolation: goroutine", "need isolation: os"} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("%q does not say %q", err, want)
 		}

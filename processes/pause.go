@@ -77,7 +77,7 @@ func (p *process) awaitPaused(ctx context.Context, paused bool) {
 // pauseQueue sets the queue's pause state at the broker. shared is false if the driver does
 // not support that.
 func (p *process) pauseQueue(ctx context.Context, paused bool) (shared bool, err error) {
-	driver, err := p.host.drivers.open(p.endpoint)
+	driver, err := p.driver()
 	if err != nil {
 		return false, err
 	}

@@ -21,7 +21,7 @@ type process struct {
 	deadEndpoint Endpoint // redis_list on another transport; zero = none
 	host         *Manager
 	view         *core.RegistryView
-	child        ChildFunc
+	child        childFunc
 	logger       *slog.Logger
 
 	replicas []*replica
@@ -78,7 +78,7 @@ func (p *process) findEndpoints(all []Endpoint) error {
 		if i < 0 {
 			return Endpoint{}, core.Setupf("there is no transport named %q; add it or name another one", name)
 		}
-		return all[i], p.host.drivers.check(all[i])
+		return all[i], nil
 	}
 	var err error
 	p.endpoint, err = find(p.spec.Transport)

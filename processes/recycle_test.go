@@ -48,7 +48,7 @@ func newLongJob(t *testing.T, recycle Recycle, listeners ...core.Listener) (m *M
 	}
 	m, err := New([]Spec{spec}, Options{
 		Endpoints: []Endpoint{{Name: "m", URL: "memory://"}},
-		Drivers:   map[string]driverFunc{"memory": func(Endpoint) (core.Driver, error) { return broker.Open(), nil }},
+		Resources: oneDriver{broker.Open()},
 		Registry:  registry, Listeners: listeners, Logger: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {

@@ -15,7 +15,7 @@ type Setup struct {
 	Specs     []Spec
 	Endpoints []Endpoint
 	Registry  *core.Registry
-	Child     ChildFunc
+	Child     childFunc
 	// Registries replace Registry for some processes, by name.
 	Registries map[string]*core.Registry
 }
@@ -31,9 +31,7 @@ func (s Setup) RegistryOf(process string) *core.Registry {
 func (m *Manager) Reload(setup Setup) (supervision.Changes, error) {
 	m.reloading.Lock()
 	defer m.reloading.Unlock()
-	if setup.Registry == nil {
-		setup.Registry = core.NewRegistry()
-	}
+	setup.Registry = cmp.Or(setup.Registry, core.NewRegistry())
 	created, err := m.newProcesses(setup)
 	if err != nil {
 		return supervision.Changes{}, err
@@ -80,7 +78,6 @@ func (m *Manager) Reload(setup Setup) (supervision.Changes, error) {
 	m.mu.Lock()
 	m.slots = slots
 	m.mu.Unlock()
-	m.drivers.closeUnused(m.usedEndpoints(), m.opts.Logger)
 	return changes, nil
 }
 
@@ -113,17 +110,6 @@ func (m *Manager) removeSlot(s *slot) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.unsettled = append(m.unsettled, s.process.unsettledErrors()...)
-}
-
-func (m *Manager) usedEndpoints() map[Endpoint]bool {
-	used := map[Endpoint]bool{}
-	for _, p := range m.current() {
-		used[p.endpoint] = true
-		if p.deadEndpoint != (Endpoint{}) {
-			used[p.deadEndpoint] = true
-		}
-	}
-	return used
 }
 
 // equal reports whether next has the same spec and endpoints.

@@ -1,11 +1,6 @@
 package processes
 
-import (
-	"context"
-
-	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/deadletter"
-)
+import "github.com/goconsumer/consumer/core"
 
 // Resources supplies a Manager with drivers and dead-letter sinks that the rest of the
 // program also uses. The Manager does not close them. Methods may be called concurrently
@@ -15,15 +10,11 @@ type Resources interface {
 	Driver(Endpoint) (core.Driver, error)
 	// DeadSink returns where a process stores dead letters, or nil for its own transport.
 	DeadSink(Spec) (core.DeadSink, error)
-	// Release is called when the Manager or Inspector no longer needs the resources.
-	Release()
 }
 
-// queueOperations may be implemented by Resources that know more about jobs than the broker does.
-// An Inspector then delegates its methods of the same names to them.
-type queueOperations interface {
-	Stats(ctx context.Context, process string) (core.QueueStats, error)
-	// SetPaused serves Inspector.Pause and Inspector.Resume.
-	SetPaused(ctx context.Context, process string, paused bool) error
-	DeadLetters(ctx context.Context, process string) (deadletter.Store, error)
+func (p *process) driver() (core.Driver, error) {
+	if p.host.hasEnded.Load() {
+		return nil, core.ErrClosed
+	}
+	return p.host.opts.Resources.Driver(p.endpoint)
 }

@@ -71,7 +71,7 @@ func TestAReloadKeepsASubscriptionOnlyForAnEngineThatTakesIt(t *testing.T) {
 				c.after.Name = "a"
 				driver := &keepingDriver{}
 				h := newHost(t, Options{}, map[string]script{"a": subscribes}, c.before)
-				h.opts.Drivers["fake"] = func(Endpoint) (core.Driver, error) { return driver, nil }
+				h.opts.Resources = oneDriver{driver}
 				stop := h.start(t)
 				synctest.Wait()
 				endpoints := slices.Clone(h.opts.Endpoints)

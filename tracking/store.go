@@ -11,15 +11,14 @@ import (
 // one for consumer.WithTracking. Programs neither implement it nor call its methods.
 type Store interface{ recordstore.Backend }
 
-// PostgresDriver is a *Driver of package transport/postgres. The interface keeps pgx out of programs
-// that do not use it.
-type PostgresDriver interface {
+// postgresDriver keeps pgx out of the programs that do not use it.
+type postgresDriver interface {
 	StoreDB() pgsql.DB
 }
 
-// NewPostgresStore returns a store in the database and schema of a driver, which the caller closes.
+// NewPostgresStore returns a store in the database and schema of a *Driver of package transport/postgres, which the caller closes.
 // `consumer db migrate` creates its tables. It does not contact the server.
-func NewPostgresStore(driver PostgresDriver) Store { return pgstore.New(driver.StoreDB()) }
+func NewPostgresStore(driver postgresDriver) Store { return pgstore.New(driver.StoreDB()) }
 
 // NewMemoryStore returns a store for one OS process. It loses its contents, including cancel
 // markers, when the program exits. Above 64 MiB it forgets the oldest jobs, successes first and unfinished ones last.

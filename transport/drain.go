@@ -2,7 +2,6 @@ package transport
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -14,7 +13,7 @@ type Drainer interface {
 	// batch at a time, until none is left or limit jobs were passed (0 means no limit).
 	// A batch is removed only after store returns nil, so a crash repeats at most one
 	// batch. An error from store leaves the batch at the broker and is returned. After a
-	// *PartialError, the driver should remove the jobs that it names; see StoredOf.
+	// *PartialError, the driver should remove the jobs that it names.
 	Drain(ctx context.Context, b core.Binding, limit int, store func([]StoredJob) error) error
 }
 
@@ -28,20 +27,6 @@ type PartialError struct {
 
 func (e *PartialError) Error() string { return e.Err.Error() }
 func (e *PartialError) Unwrap() error { return e.Err }
-
-// StoredOf returns the elements of a batch that a Drainer removes after its store has returned err.
-func StoredOf[T any](batch []T, err error) (stored []T) {
-	if err == nil {
-		return batch
-	}
-	partial, isPartial := errors.AsType[*PartialError](err)
-	for i, element := range batch {
-		if isPartial && partial.Stored[i] {
-			stored = append(stored, element)
-		}
-	}
-	return stored
-}
 
 // StoredJob is a message that waits at a broker.
 type StoredJob struct {

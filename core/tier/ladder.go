@@ -29,7 +29,7 @@ func NewLadder(steps []time.Duration) (Ladder, error) {
 		case step < time.Millisecond || step%time.Millisecond != 0:
 			return Ladder{}, fmt.Errorf("delay tier %s must be a positive whole number of milliseconds", step)
 		case i > 0 && step == sorted[i-1]:
-			return Ladder{}, fmt.Errorf("delay tier %s is listed twice", Name(step))
+			return Ladder{}, fmt.Errorf("delay tier %s is listed twice", units.FormatDuration(step))
 		}
 	}
 	return Ladder{sorted}, nil
@@ -50,6 +50,3 @@ func (l Ladder) Place(left time.Duration) time.Duration {
 	}
 	return l.steps[longer-1]
 }
-
-// Name formats a tier for queue and topic names: 10s, 1m, 24h, 1m30s.
-func Name(step time.Duration) string { return units.FormatDuration(step) }

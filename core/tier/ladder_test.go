@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core/tier"
+	"github.com/goconsumer/consumer/internal/base/units"
 )
 
 func ladder(t *testing.T, steps ...time.Duration) tier.Ladder {
@@ -70,11 +71,12 @@ func TestTiersAreSortedAndCheckedAndNamed(t *testing.T) {
 	if got, want := l.Steps(), []time.Duration{1500 * time.Millisecond, 90 * time.Second, time.Hour}; !slices.Equal(got, want) {
 		t.Errorf("steps %v, want %v", got, want)
 	}
+	// Queues and topics are named after their tier.
 	for step, want := range map[time.Duration]string{
 		10 * time.Second: "10s", time.Minute: "1m", 10 * time.Minute: "10m", 24 * time.Hour: "24h",
 		90 * time.Second: "1m30s", 1500 * time.Millisecond: "1.5s", 50 * time.Millisecond: "50ms", time.Hour + time.Second: "1h0m1s",
 	} {
-		if got := tier.Name(step); got != want {
+		if got := units.FormatDuration(step); got != want {
 			t.Errorf("%v is named %s, want %s", step, got, want)
 		}
 	}

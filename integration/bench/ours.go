@@ -92,8 +92,12 @@ func consumeManaged(ctx context.Context, addr string, w worker) (func() error, e
 	if err != nil {
 		return nil, err
 	}
-	logger := slog.New(slog.NewJSONHandler(io.Discard, nil))
-	exporter := metrics.New()
+	driver, err := redisDriver(addr)
+if err != nil {
+return nil, err
+}
+logger := slog.New(slog.NewJSONHandler(io.Discard, nil))
+exporter := metrics.New()
 	manager, err := processes.New(
 		[]processes.Spec{{
 			Name: "bench", Transport: "redis", Queue: queue, Concurrency: w.concurrency,
@@ -101,9 +105,7 @@ func consumeManaged(ctx context.Context, addr string, w worker) (func() error, e
 		}},
 		processes.Options{
 			Endpoints: []processes.Endpoint{{Name: "redis", URL: "redis://" + addr + "/0"}},
-			Drivers: map[string]func(processes.Endpoint) (core.Driver, error){
-				"redis": func(processes.Endpoint) (core.Driver, error) { return redisDriver(addr) },
-			},
+			Resources: oneDriver{driver},
 			Registry:  registry,
 			Listeners: []core.Listener{exporter.Listener(), eventlog.Listener(logger, func(string) bool { return false })},
 			Logger:    logger,
@@ -111,8 +113,14 @@ func consumeManaged(ctx context.Context, addr string, w worker) (func() error, e
 	if err != nil {
 		return nil, err
 	}
-	return background(ctx, manager.Run, func() error { return nil }), nil
+	return background(ctx, manager.Run, func() error { return driver.Close(context.WithoutCancel(ctx)) }), nil
 }
+
+// oneDriver is processes.Resources with the same driver for every endpoint.
+type oneDriver struct{ driver core.Driver }
+
+func (r oneDriver) Driver(processes.Endpoint) (core.Driver, error) { return r.driver, nil }
+func (oneDriver) DeadSink(processes.Spec) (core.DeadSink, error) { return nil, nil }
 
 // background starts run; the returned stop ends it, waits and calls after.
 func background(ctx context.Context, run func(context.Context) error, after func() error) func() error {

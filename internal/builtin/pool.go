@@ -69,7 +69,7 @@ type WorkerPool struct {
 }
 
 var (
-	_ core.BulkPool   = (*WorkerPool)(nil)
+	_ core.Pool       = (*WorkerPool)(nil)
 	_ jobrun.Reserver = (*WorkerPool)(nil)
 )
 
@@ -185,7 +185,7 @@ func (p *WorkerPool) handle(ctx context.Context, job *core.Job, precedence int) 
 	return p.run(ctx, task{jobs: []taskJob{newTaskJob(ctx, job)}, precedence: precedence})
 }
 
-// HandleBulk implements [core.BulkPool].
+// HandleBulk serves [core.Registry.HandleBulkPool].
 func (p *WorkerPool) HandleBulk(ctx context.Context, jobs []core.BulkJob[[]byte]) error {
 	if !p.cfg.Bulk {
 		return errors.New("a bulk call needs a worker pool with WorkerConfig.Bulk")

@@ -40,7 +40,7 @@ func formatKeys(opts Options) []schema.Key {
 		keys = append(keys, f.Keys...)
 	}
 	if !hasKey(keys, registryKey) {
-		keys = append(keys, schema.Key{Name: registryKey, Type: schema.JSON(), Secret: true, Doc: "Needs package format/registry."})
+		keys = append(keys, schema.Key{Name: registryKey, Type: jsonType(), Secret: true, Doc: "Needs package format/registry."})
 	}
 	name := schema.Enum(names...)
 	if opts.Partial {

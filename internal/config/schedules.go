@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/rawjson"
+	"github.com/goconsumer/consumer/internal/base/valuekind"
 	"github.com/goconsumer/consumer/internal/shared/schedule"
 	"github.com/goconsumer/consumer/transport/schema"
 )
@@ -17,8 +18,8 @@ func schedulesKey() schema.Key {
 		{Name: "missed", Type: schema.Enum("latest", "all", "skip"), Default: "latest", Doc: "Which ticks are still published when they are more than a minute late."},
 		{Name: "process", Type: schema.Name(), Doc: "Process that receives the jobs. Required."},
 		{Name: "type", Type: schema.NonEmpty(), Doc: "Job type. Required."},
-		{Name: "payload", Type: schema.JSON(), Doc: "Payload of each job, a mapping or a list."},
-		{Name: "meta", Type: schema.JSON(), Doc: "Meta of each job, a mapping."},
+		{Name: "payload", Type: jsonType(), Doc: "Payload of each job, a mapping or a list."},
+		{Name: "meta", Type: jsonType(), Doc: "Meta of each job, a mapping."},
 	}}}
 }
 
@@ -52,3 +53,6 @@ func loadSchedule(s section) schedule.Schedule {
 	}
 	return entry
 }
+
+// jsonType is any YAML value. It produces the value's JSON encoding as a string.
+func jsonType() *schema.Type { return &schema.Type{Kind: valuekind.JSON, Parse: schema.String().Parse} }

@@ -215,7 +215,7 @@ func (h *Host) managerOptions(setup processes.Setup) processes.Options {
 		Registry:    setup.Registry,
 		Registries:  setup.Registries,
 		Child:       setup.Child,
-		Resources:   r.Resources(),
+		Resources:   resources{r},
 		Listeners:   h.listeners,
 		Hooks:       h.opts.Hooks,
 		GiveUpAfter: h.opts.GiveUpAfter,

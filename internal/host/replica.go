@@ -26,7 +26,7 @@ type replicaSetup struct {
 	Startup, State *config.Snapshot
 }
 
-func (h *Host) child(cfg *config.Config) processes.ChildFunc {
+func (h *Host) child(cfg *config.Config) func(processes.Spec, int) (processes.Launcher, error) {
 	if h.opts.Child == nil {
 		return nil
 	}

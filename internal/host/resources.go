@@ -9,9 +9,6 @@ import (
 // resources lends a program's drivers and dead-letter stores to a process manager.
 type resources struct{ runner *Runner }
 
-// Resources returns the program's drivers and dead-letter stores for a process manager.
-func (r *Runner) Resources() processes.Resources { return resources{r} }
-
 func (r resources) Driver(endpoint processes.Endpoint) (core.Driver, error) {
 	return r.runner.connections.driverFor(endpoint)
 }
@@ -19,9 +16,6 @@ func (r resources) Driver(endpoint processes.Endpoint) (core.Driver, error) {
 func (r resources) DeadSink(spec processes.Spec) (core.DeadSink, error) {
 	return r.runner.queues.ExternalDeadStore(r.runner.processOf(spec))
 }
-
-// Release does nothing, because the connections outlive the manager.
-func (resources) Release() {}
 
 // processOf returns the config of a running process. A reload may just have removed it.
 func (s *Settings) processOf(spec processes.Spec) *config.Process {

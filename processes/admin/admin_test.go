@@ -201,7 +201,7 @@ func TestReadyzFollowsTheSubscription(t *testing.T) {
 	broker.Inject(drivertest.Fault{Op: drivertest.OpOpen, Hold: opened})
 	manager, err := processes.New([]processes.Spec{{Name: "p", Transport: "m", Queue: "orders"}}, processes.Options{
 		Endpoints: []processes.Endpoint{{Name: "m", URL: "memory://"}},
-		Drivers:   map[string]func(processes.Endpoint) (core.Driver, error){"memory": func(processes.Endpoint) (core.Driver, error) { return broker.Open(), nil }},
+		Resources: oneDriver{broker.Open()},
 		Logger:    slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
@@ -371,3 +371,9 @@ func TestCrossOriginRequestsCannotControlAHost(t *testing.T) {
 		t.Errorf("%d and %d stops were carried out, want 2 and 1", open, closed)
 	}
 }
+
+// oneDriver is processes.Resources with the same driver for every endpoint.
+type oneDriver struct{ driver core.Driver }
+
+func (r oneDriver) Driver(processes.Endpoint) (core.Driver, error) { return r.driver, nil }
+func (oneDriver) DeadSink(processes.Spec) (core.DeadSink, error) { return nil, nil }

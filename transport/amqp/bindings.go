@@ -95,7 +95,7 @@ func bindingsKey() schema.Key {
 		{Name: "exchange", Type: queueName(message.MaxShortString), Required: true, Doc: "Exchange that the messages come from."},
 		{Name: "key", Type: schema.String(), Doc: "Routing key, or a pattern for a topic exchange."},
 		{Name: "arguments", Doc: "Headers to match and x-match, for a headers exchange.",
-			Each: &schema.Key{Name: "binding argument", NameType: queueName(message.MaxShortString), Type: schema.Scalar()}},
+			Each: &schema.Key{Name: "binding argument", NameType: queueName(message.MaxShortString), Type: scalarType()}},
 		{Name: "type", Type: schema.Checked(checkExchangeType),
 			Doc: "Creates a missing exchange as direct, topic, fanout, headers or a plugin's type. Without it, the process waits for the exchange."},
 	}}

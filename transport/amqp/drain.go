@@ -13,6 +13,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/slicex"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
 	"github.com/goconsumer/consumer/transport/amqp/internal/browse"
@@ -130,7 +131,7 @@ func (m *drainer) round(ctx context.Context, r *browse.Reader, n int) error {
 		})
 		storeErr := m.store(jobs)
 		// store may have saved only some of the jobs. Remove exactly those.
-		saved := transport.StoredOf(page, storeErr)
+		saved := brokerops.StoredOf(page, storeErr)
 		_, err = r.Remove(saved)
 		if storeErr != nil || err != nil {
 			return errors.Join(storeErr, err)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/tier"
+	"github.com/goconsumer/consumer/internal/base/units"
 	"github.com/goconsumer/consumer/transport"
 )
 
@@ -131,7 +132,7 @@ func (o Options) check() error {
 	if ladder, err := o.ladder(); err != nil {
 		return core.Setupf("%v: write delay_tiers as a list like [10s, 1m, 10m]", err)
 	} else if smallest := ladder.Steps()[0]; smallest > maxHeld {
-		return core.Setupf("the smallest of delay_tiers is %s: jobs with a shorter delay stay unacknowledged, and consumer_timeout defaults to 30m; add a tier of at most %s", tier.Name(smallest), tier.Name(maxHeld))
+		return core.Setupf("the smallest of delay_tiers is %s: jobs with a shorter delay stay unacknowledged, and consumer_timeout defaults to 30m; add a tier of at most %s", units.FormatDuration(smallest), units.FormatDuration(maxHeld))
 	}
 	if i, err := checkBindings(o.Bindings); err != nil {
 		return core.SetupKeyf("amqp.bindings", "amqp.bindings[%d] %v", i, err)

@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/nearest"
+	"github.com/goconsumer/consumer/internal/base/valuekind"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/amqp/internal/message"
 	"github.com/goconsumer/consumer/transport/internal/delaytiers"
@@ -63,7 +65,7 @@ func configKeys() []schema.Key {
 		{Name: "exchange", Type: schema.NonEmpty(), Doc: "Exchange for published jobs, instead of the default exchange."},
 		{Name: "routing_key", Type: schema.String(), Doc: "Routing key of published jobs. The default is the queue name."},
 		{Name: "arguments", Doc: "Arguments of the job queue.",
-			Each: &schema.Key{Name: "queue argument", NameType: schema.Checked(validateArgumentName), Type: schema.Scalar()}},
+			Each: &schema.Key{Name: "queue argument", NameType: schema.Checked(validateArgumentName), Type: scalarType()}},
 		bindingsKey(),
 		{Name: "dead_exchange", Type: schema.NonEmpty(), Doc: "Exchange for dead letters."},
 		{Name: "dead_routing_key", Type: schema.String(), Doc: "Routing key in dead_exchange. The default is dead_queue."},
@@ -178,4 +180,23 @@ func validateArgumentName(name string) error {
 		return fmt.Errorf("%q is unknown to RabbitMQ; did you mean %q?", name, best)
 	}
 	return nil
+}
+
+// scalarType keeps its YAML type and produces an int64, a bool or a string.
+func scalarType() *schema.Type {
+	return &schema.Type{Kind: valuekind.Scalar, Parse: func(text string) (any, error) {
+		if n, err := strconv.ParseInt(text, 10, 64); err == nil {
+			return n, nil
+		}
+		switch text {
+		case "true", "True", "TRUE":
+			return true, nil
+		case "false", "False", "FALSE":
+			return false, nil
+		}
+		if _, err := strconv.ParseFloat(text, 64); err == nil {
+			return nil, errors.New("must be a whole number, true, false or a text; write a text that looks like a number in quotes")
+		}
+		return text, nil
+	}}
 }

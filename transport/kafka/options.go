@@ -199,7 +199,7 @@ func (o Options) validate() error {
 	if ladder, err := o.ladder(); err != nil {
 		return core.Setupf("%v: write delay_tiers as a list like [10s, 1m, 10m]", err)
 	} else if smallest := ladder.Steps()[0]; smallest > maxSmallestTier {
-		return core.Setupf("the smallest of delay_tiers is %s: shorter delays wait in memory; add a tier of at most %s", tier.Name(smallest), tier.Name(maxSmallestTier))
+		return core.Setupf("the smallest of delay_tiers is %s: shorter delays wait in memory; add a tier of at most %s", units.FormatDuration(smallest), units.FormatDuration(maxSmallestTier))
 	}
 	if key, problem, ok := o.topicsProblem(); ok {
 		return core.SetupKeyf(key, "%s %s", key, problem)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/postgres/internal/broker"
@@ -172,7 +173,7 @@ func (d *drain) batch(ctx context.Context, sql string, after jobtable.Starts) (r
 	}
 	refusal := d.store(jobs)
 	var ctids []string
-	for _, r := range transport.StoredOf(rows, refusal) {
+	for _, r := range brokerops.StoredOf(rows, refusal) {
 		ctids = append(ctids, ctidsByPosition[r.Position])
 	}
 	if len(ctids) == 0 {

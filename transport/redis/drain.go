@@ -13,6 +13,7 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/redis/internal/claim"
 	"github.com/goconsumer/consumer/transport/redis/internal/deadlist"
@@ -91,7 +92,7 @@ type drain struct {
 func (d *drain) handOver(ctx context.Context, jobs []transport.StoredJob) error {
 	refusal := d.store(jobs)
 	bodyOf := func(job transport.StoredJob) []byte { return job.Body }
-	err := library.Forget(context.WithoutCancel(ctx), d.queue, transport.StoredOf(jobs, refusal), bodyOf)
+	err := library.Forget(context.WithoutCancel(ctx), d.queue, brokerops.StoredOf(jobs, refusal), bodyOf)
 	return cmp.Or(err, refusal)
 }
 
@@ -127,7 +128,7 @@ func (d *drain) ready(ctx context.Context, limit int) (int, error) {
 		batch[i] = core.Settlement{D: job, Verdict: core.VerdictDone}
 	}
 	refusal := d.handOver(ctx, jobs)
-	batch = transport.StoredOf(batch, refusal)
+	batch = brokerops.StoredOf(batch, refusal)
 	if len(batch) == 0 {
 		return 0, refusal
 	}
@@ -188,7 +189,7 @@ func (d *drain) delayed(ctx context.Context, set string, limit int) (int, error)
 	if refusal != nil {
 		defer d.unreserve(ctx, set, entries)
 	}
-	members = transport.StoredOf(members, refusal)
+	members = brokerops.StoredOf(members, refusal)
 	if len(members) == 0 {
 		return 0, refusal
 	}

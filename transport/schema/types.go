@@ -129,25 +129,3 @@ func Size(low int) *Type {
 		return n, nil
 	}}
 }
-
-// Scalar keeps its YAML type and produces an int64, a bool or a string.
-func Scalar() *Type {
-	return &Type{Kind: valuekind.Scalar, Parse: func(text string) (any, error) {
-		if n, err := strconv.ParseInt(text, 10, 64); err == nil {
-			return n, nil
-		}
-		switch text {
-		case "true", "True", "TRUE":
-			return true, nil
-		case "false", "False", "FALSE":
-			return false, nil
-		}
-		if _, err := strconv.ParseFloat(text, 64); err == nil {
-			return nil, errors.New("must be a whole number, true, false or a text; write a text that looks like a number in quotes")
-		}
-		return text, nil
-	}}
-}
-
-// JSON is any YAML value. It produces the value's JSON encoding as a string.
-func JSON() *Type { return &Type{Kind: valuekind.JSON, Parse: String().Parse} }

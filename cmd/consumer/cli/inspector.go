@@ -24,9 +24,5 @@ func OpenInspector(path string) (*processes.Inspector, error) {
 	if err != nil {
 		return nil, err
 	}
-	inspector, err := observe.NewInspector(service)
-	if err != nil {
-		service.Close()
-	}
-	return inspector, err
+	return observe.NewInspector(service), nil
 }

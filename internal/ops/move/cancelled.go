@@ -34,7 +34,7 @@ func (m *move) publishUncancelled(ctx context.Context, path *host.Path, port cor
 	if err == nil {
 		return nil
 	}
-	for _, i := range transport.StoredOf(positions, err) {
+	for _, i := range brokerops.StoredOf(positions, err) {
 		hasLeft[i] = true
 	}
 	return &transport.PartialError{Stored: hasLeft, Err: err}

@@ -12,7 +12,7 @@ import (
 
 // NewInspector returns an Inspector of all usable processes that runs the operations of this
 // package, so it gives the same answers as the commands. Closing it closes the Service.
-func NewInspector(s *wiring.Service) (*processes.Inspector, error) {
+func NewInspector(s *wiring.Service) *processes.Inspector {
 	cfg := s.Config()
 	var specs []processes.Spec
 	for _, process := range cfg.Processes {
@@ -20,17 +20,13 @@ func NewInspector(s *wiring.Service) (*processes.Inspector, error) {
 			specs = append(specs, process.Spec)
 		}
 	}
-	resources := inspected{Resources: s.Runner.Resources(), service: s}
-	return processes.NewInspector(specs, processes.Options{Endpoints: cfg.Transports, Resources: resources, Logger: s.Logger()})
+	return processes.NewInspector(specs, inspected{s})
 }
 
 // inspected is a Service that an Inspector owns.
-type inspected struct {
-	processes.Resources
-	service *wiring.Service
-}
+type inspected struct{ service *wiring.Service }
 
-func (i inspected) Release() { i.service.Close() }
+func (i inspected) Close() { i.service.Close() }
 
 func (i inspected) Stats(ctx context.Context, process string) (core.QueueStats, error) {
 	return i.service.Queues.Stats(ctx, process)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core/tier"
+	"github.com/goconsumer/consumer/internal/base/units"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/schema"
 )
@@ -33,7 +34,7 @@ func Get(p transport.Process) []time.Duration {
 	case err != nil:
 		p.Errorf(key, "is invalid: %s", err)
 	case slices.Min(tiers) > maxSmallestTier:
-		p.Errorf(key, "has no tier of at most %s: jobs with less to wait than the smallest are held in memory; add one", tier.Name(maxSmallestTier))
+		p.Errorf(key, "has no tier of at most %s: jobs with less to wait than the smallest are held in memory; add one", units.FormatDuration(maxSmallestTier))
 	}
 	return tiers
 }

@@ -10,6 +10,7 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core/tier"
+	"github.com/goconsumer/consumer/internal/base/units"
 )
 
 // Queue types.
@@ -132,7 +133,9 @@ func (t Topology) LockQueue() string { return t.Prefix + ".lock" }
 func (t Topology) DelayQueue() string { return t.Prefix + ".delay" }
 
 // TierQueue is the TTL queue in which jobs wait for step.
-func (t Topology) TierQueue(step time.Duration) string { return t.DelayQueue() + "." + tier.Name(step) }
+func (t Topology) TierQueue(step time.Duration) string {
+	return t.DelayQueue() + "." + units.FormatDuration(step)
+}
 
 // PluginExchange is the exchange that holds delayed jobs with DelayPlugin.
 func (t Topology) PluginExchange() string { return t.Prefix + ".delayed" }
@@ -213,7 +216,7 @@ func (t Topology) delayObjects() []Object {
 			Object{Kind: KindBinding, Name: t.DelayQueue(), Purpose: "routes delays above 49 days", Route: Route{exchange, t.DelayQueue()}})
 	}
 	for _, step := range t.Ladder.Steps() {
-		objects = append(objects, Object{Kind: KindQueue, Name: t.TierQueue(step), Purpose: "holds delayed jobs for " + tier.Name(step), Arguments: t.tierArguments(step)})
+		objects = append(objects, Object{Kind: KindQueue, Name: t.TierQueue(step), Purpose: "holds delayed jobs for " + units.FormatDuration(step), Arguments: t.tierArguments(step)})
 	}
 	return objects
 }

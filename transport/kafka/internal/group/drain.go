@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
@@ -101,7 +102,7 @@ func (d *drain) storeBatch(ctx context.Context, parts map[int32]*partition, reco
 		return err
 	}
 	refusal := d.store(jobs)
-	entries = transport.StoredOf(entries, refusal)
+	entries = brokerops.StoredOf(entries, refusal)
 	if len(entries) == 0 {
 		return refusal
 	}

@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/goconsumer/consumer/core/tier"
 	"github.com/goconsumer/consumer/internal/base/slicex"
+	"github.com/goconsumer/consumer/internal/base/units"
 	"github.com/goconsumer/consumer/transport"
 )
 
@@ -38,7 +38,7 @@ func (t Set) objects(jobTopics []string) []transport.Object {
 	}
 	add(t.Due(), due, t.Partitions, unlimited())
 	for _, step := range t.Ladder.Steps() {
-		add(t.Tier(step), "delayed jobs and retries that wait "+tier.Name(step), t.Partitions, unlimited())
+		add(t.Tier(step), "delayed jobs and retries that wait "+units.FormatDuration(step), t.Partitions, unlimited())
 	}
 	add(t.State(), "a copy of the group's offsets, and its checkpoints", 1, map[string]string{ConfigCleanup: "compact"})
 	add(t.Dead(), "dead letters", 1, unlimited())

@@ -15,6 +15,7 @@ import (
 
 	"github.com/goconsumer/consumer/core/tier"
 	"github.com/goconsumer/consumer/internal/base/slicex"
+	"github.com/goconsumer/consumer/internal/base/units"
 	"github.com/goconsumer/consumer/transport/internal/ownprefix"
 )
 
@@ -71,7 +72,7 @@ func (t Set) retryPrefix() string { return t.Prefix() + ".retry." }
 func (t Set) Due() string { return t.retryPrefix() + "due" }
 
 // Tier is the topic of jobs that wait for the given delay tier.
-func (t Set) Tier(step time.Duration) string { return t.retryPrefix() + tier.Name(step) }
+func (t Set) Tier(step time.Duration) string { return t.retryPrefix() + units.FormatDuration(step) }
 
 // State is the compacted topic of package saved. Its name lets the ACLs of the retry topics cover it.
 func (t Set) State() string { return t.Prefix() + StateSuffix }
@@ -101,7 +102,7 @@ func (t Set) TierDelay(topic string) (step time.Duration, ok bool) {
 		return 0, false
 	}
 	step, err := time.ParseDuration(name)
-	return step, err == nil && step > 0 && tier.Name(step) == name
+	return step, err == nil && step > 0 && units.FormatDuration(step) == name
 }
 
 // IsRetry reports whether a topic is the due topic or a tier topic, configured or not.
