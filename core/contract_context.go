@@ -56,15 +56,6 @@ func HeadersFrom(ctx context.Context) []Header {
 	return headers
 }
 
-// AttemptLimit returns the number of attempts that the running job gets: the lower of its own limit
-// and that of the retry policy. Outside a handler it is job.MaxAttempts.
-func AttemptLimit(ctx context.Context, job *Job) int {
-	if c, ok := runContextFrom(ctx); ok {
-		return c.run.worker.runner.settings.attemptLimit(job)
-	}
-	return job.MaxAttempts
-}
-
 // PublisherFrom returns a publisher for the queue of the handler's process, or nil outside a
 // handler.
 func PublisherFrom(ctx context.Context) *Publisher {

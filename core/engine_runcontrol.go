@@ -86,3 +86,7 @@ func (c *checkpointer) Await(ctx context.Context, saved error) error {
 	// A yield takes precedence over an outage, because the envelope then keeps the value.
 	return cmp.Or(saved, c.flush(ctx))
 }
+
+func (c *runContext) AttemptLimit(jobType string, own int) int {
+	return c.run.worker.runner.settings.attemptLimit(&Job{Type: jobType, MaxAttempts: own})
+}

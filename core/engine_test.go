@@ -213,7 +213,7 @@ func TestHandlerContextDescribesItsJob(t *testing.T) {
 		var got string
 		handler := func(ctx context.Context, job *core.Job) error {
 			_, hasDeadline := ctx.Deadline()
-			got = fmt.Sprint(core.JobFrom(ctx) == job, core.DeliveredJob(ctx).ID, core.AttemptLimit(ctx, job), core.PublisherFrom(ctx) == publisher,
+			got = fmt.Sprint(core.JobFrom(ctx) == job, core.DeliveredJob(ctx).ID, jobrun.AttemptLimit(ctx, job.Type, job.MaxAttempts), core.PublisherFrom(ctx) == publisher,
 				core.Stopping(ctx) != nil, jobrun.Extend(ctx, time.Hour), hasDeadline, len(core.HeadersFrom(ctx)), ctx.Value(key{}))
 			return nil
 		}
@@ -248,7 +248,7 @@ func TestContextFunctionsAreHarmlessOutsideAHandler(t *testing.T) {
 	jobrun.SuspendTimeout(ctx)()
 	isNil := core.JobFrom(ctx) == nil && core.DeliveredJob(ctx) == nil && core.HeadersFrom(ctx) == nil &&
 		core.PublisherFrom(ctx) == nil && core.Stopping(ctx) == nil
-	if !isNil || jobrun.Extend(ctx, time.Hour) || jobrun.RestartTimeout(ctx) || core.AttemptLimit(ctx, &core.Job{MaxAttempts: 7}) != 7 {
+	if !isNil || jobrun.Extend(ctx, time.Hour) || jobrun.RestartTimeout(ctx) || jobrun.AttemptLimit(ctx, "a", 7) != 7 {
 		t.Error("a function found a job")
 	}
 }

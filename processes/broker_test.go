@@ -24,9 +24,9 @@ type brokers map[string]*drivertest.Memory
 
 func (b brokers) options() processes.Options {
 	drivers := map[string]core.Driver{}
-opts := processes.Options{Logger: slog.New(slog.DiscardHandler), Resources: resources{drivers: drivers}}
-for name, broker := range b {
-drivers[name] = broker.Open()
+	opts := processes.Options{Logger: slog.New(slog.DiscardHandler), Resources: resources{drivers: drivers}}
+	for name, broker := range b {
+		drivers[name] = broker.Open()
 		opts.Endpoints = append(opts.Endpoints, processes.Endpoint{Name: name, URL: "memory://" + name})
 	}
 	return opts
@@ -34,17 +34,17 @@ drivers[name] = broker.Open()
 
 // resources has a driver for each endpoint name, and a sink for the dead letters on the transport "other".
 type resources struct {
-drivers map[string]core.Driver
-other core.DeadSink
+	drivers map[string]core.Driver
+	other   core.DeadSink
 }
 
 func (r resources) Driver(e processes.Endpoint) (core.Driver, error) { return r.drivers[e.Name], nil }
 
 func (r resources) DeadSink(s processes.Spec) (core.DeadSink, error) {
-if s.DeadLetter.Transport != "other" {
-return nil, nil
-}
-return r.other, nil
+	if s.DeadLetter.Transport != "other" {
+		return nil, nil
+	}
+	return r.other, nil
 }
 
 // ledger counts the runs of each job.
@@ -437,26 +437,24 @@ func TestDeadLettersGoToTheConfiguredSink(t *testing.T) {
 	}
 }
 
-
-
 func TestInspectorRefusesAnUnknownProcess(t *testing.T) {
-t.Parallel()
-inspector := processes.NewInspector([]processes.Spec{{Name: "p"}}, nil)
-err := inspector.Pause(t.Context(), "none")
-if _, isUnknown := errors.AsType[*supervision.UnknownProcessError](err); !isUnknown {
-t.Errorf("got %v", err)
-}
+	t.Parallel()
+	inspector := processes.NewInspector([]processes.Spec{{Name: "p"}}, nil)
+	err := inspector.Pause(t.Context(), "none")
+	if _, isUnknown := errors.AsType[*supervision.UnknownProcessError](err); !isUnknown {
+		t.Errorf("got %v", err)
+	}
 }
 
 func TestAManagerUsesNoDriverAfterItsEnd(t *testing.T) {
-t.Parallel()
-b := brokers{"m": drivertest.NewMemory(drivertest.Republishing())}
-m := mustNew(t, b.options(), processes.Spec{Name: "p", Transport: "m", Queue: "q"})
-m.Abort()
-if err := m.Run(t.Context()); err != nil {
-t.Errorf("run: %v", err)
-}
-if err := m.Pause(t.Context(), "p"); !errors.Is(err, core.ErrClosed) {
-t.Errorf("after the end: %v", err)
-}
+	t.Parallel()
+	b := brokers{"m": drivertest.NewMemory(drivertest.Republishing())}
+	m := mustNew(t, b.options(), processes.Spec{Name: "p", Transport: "m", Queue: "q"})
+	m.Abort()
+	if err := m.Run(t.Context()); err != nil {
+		t.Errorf("run: %v", err)
+	}
+	if err := m.Pause(t.Context(), "p"); !errors.Is(err, core.ErrClosed) {
+		t.Errorf("after the end: %v", err)
+	}
 }

@@ -88,7 +88,7 @@ func TestAChangedEndpointRestartsItsProcesses(t *testing.T) {
 		next.Endpoints = []Endpoint{{Name: "t", URL: "fake://elsewhere"}}
 		changes, err := h.Reload(next)
 		synctest.Wait()
-		if err != nil || len(changes.Restarted) != 1{
+		if err != nil || len(changes.Restarted) != 1 {
 			t.Errorf("%+v, %v", changes, err)
 		}
 		if err := stop(); err != nil {

@@ -144,10 +144,10 @@ type host struct {
 }
 
 func (h *host) Driver(Endpoint) (core.Driver, error) {
-if h.pauser != nil {
-return h.pauser, nil
-}
-return h.driver, nil
+	if h.pauser != nil {
+		return h.pauser, nil
+	}
+	return h.driver, nil
 }
 
 func (*host) DeadSink(Spec) (core.DeadSink, error) { return nil, nil }
@@ -156,7 +156,7 @@ func (*host) DeadSink(Spec) (core.DeadSink, error) { return nil, nil }
 type oneDriver struct{ driver core.Driver }
 
 func (r oneDriver) Driver(Endpoint) (core.Driver, error) { return r.driver, nil }
-func (oneDriver) DeadSink(Spec) (core.DeadSink, error) { return nil, nil }
+func (oneDriver) DeadSink(Spec) (core.DeadSink, error)   { return nil, nil }
 
 func newHost(t *testing.T, opts Options, scripts map[string]script, specs ...Spec) *host {
 	t.Helper()

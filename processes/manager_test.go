@@ -95,7 +95,7 @@ func TestAProcessIsReadyOnceAllItsReplicasAre(t *testing.T) {
 		for _, e := range h.started("p") {
 			gates[e.cfg.Gate] = true
 		}
-		if len(gates) != 1{
+		if len(gates) != 1 {
 			t.Errorf("%d gates, want one", len(gates))
 		}
 		if err := stop(); err != nil {
@@ -410,7 +410,7 @@ func TestNewReportsAllErrors(t *testing.T) {
 	if supervision.ExitCode(err) != supervision.ExitConfig {
 		t.Errorf("exit code %d, want %d", supervision.ExitCode(err), supervision.ExitConfig)
 	}
-	for _, want := range []string{"duplicate process name a", `no transport named "none"`,`no transport named "nowhere"`, "isolation: goroutine", "need isolation: os"} {
+	for _, want := range []string{"duplicate process name a", `no transport named "none"`, `no transport named "nowhere"`, "isolation: goroutine", "need isolation: os"} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("%q does not say %q", err, want)
 		}

@@ -12,21 +12,9 @@ type Drainer interface {
 	// Drain passes the ready and delayed jobs of b to store in bounded batches, one
 	// batch at a time, until none is left or limit jobs were passed (0 means no limit).
 	// A batch is removed only after store returns nil, so a crash repeats at most one
-	// batch. An error from store leaves the batch at the broker and is returned. After a
-	// *PartialError, the driver should remove the jobs that it names.
+	// batch. An error from store leaves the batch at the broker and is returned.
 	Drain(ctx context.Context, b core.Binding, limit int, store func([]StoredJob) error) error
 }
-
-// PartialError is the error of a store that has taken only some jobs of a batch. If they stay at the broker,
-// the next drain duplicates them.
-type PartialError struct {
-	// Stored has an element for each job of the batch.
-	Stored []bool
-	Err    error
-}
-
-func (e *PartialError) Error() string { return e.Err.Error() }
-func (e *PartialError) Unwrap() error { return e.Err }
 
 // StoredJob is a message that waits at a broker.
 type StoredJob struct {

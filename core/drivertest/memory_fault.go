@@ -20,7 +20,6 @@ const (
 	OpExtend  Op = "extend"
 	OpPublish Op = "publish"
 	OpInspect Op = "inspect"
-	OpClose   Op = "close"
 )
 
 // Fault describes an injected failure and the calls that it affects.

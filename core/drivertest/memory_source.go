@@ -196,24 +196,19 @@ func (s *source) Stop(context.Context) error {
 	return nil
 }
 
-func (s *source) Close(ctx context.Context) error {
-	err := s.m.checkFaults(ctx, OpClose)
+func (s *source) Close(context.Context) error {
 	s.m.mu.Lock()
 	if !s.closed {
 		s.closed = true
 		close(s.closing)
 		if !s.d.crashed {
-			if err != nil {
-				s.scheduleRecovery() // the broker did not see the close
-			} else {
-				s.q.leave(s)
-			}
+			s.q.leave(s)
 		}
 		s.q.notify()
 	}
 	s.m.mu.Unlock()
 	s.background.Wait()
-	return err
+	return nil
 }
 
 // scheduleRecovery makes the broker detect a dead source after Shape.Recovery.

@@ -8,11 +8,6 @@ import (
 	"github.com/goconsumer/consumer/internal/base/units"
 )
 
-// Default returns the tiers of a process that configures none.
-func Default() []time.Duration {
-	return []time.Duration{10 * time.Second, time.Minute, 10 * time.Minute, time.Hour, 24 * time.Hour}
-}
-
 // Ladder is an immutable set of delay tiers. The zero Ladder is empty and places every job in
 // the delay queue.
 type Ladder struct {

@@ -21,7 +21,7 @@ func ladder(t *testing.T, steps ...time.Duration) tier.Ladder {
 
 func TestPlaceChoosesTheLargestTierThatFits(t *testing.T) {
 	t.Parallel()
-	l := ladder(t, tier.Default()...)
+	l := ladder(t, 10*time.Second, time.Minute, 10*time.Minute, time.Hour, 24*time.Hour)
 	for left, want := range map[time.Duration]time.Duration{
 		-time.Second:                    0,
 		0:                               0,
@@ -48,7 +48,7 @@ func TestPlaceChoosesTheLargestTierThatFits(t *testing.T) {
 
 func TestEveryDelayReachesTheDelayQueueInFewHopsAndOnTime(t *testing.T) {
 	t.Parallel()
-	l := ladder(t, tier.Default()...)
+	l := ladder(t, 10*time.Second, time.Minute, 10*time.Minute, time.Hour, 24*time.Hour)
 	const year = 365 * 24 * time.Hour
 	for delay := time.Millisecond; delay < year; delay = delay*3/2 + 7*time.Millisecond {
 		left, hops := delay, 0

@@ -93,11 +93,11 @@ func consumeManaged(ctx context.Context, addr string, w worker) (func() error, e
 		return nil, err
 	}
 	driver, err := redisDriver(addr)
-if err != nil {
-return nil, err
-}
-logger := slog.New(slog.NewJSONHandler(io.Discard, nil))
-exporter := metrics.New()
+	if err != nil {
+		return nil, err
+	}
+	logger := slog.New(slog.NewJSONHandler(io.Discard, nil))
+	exporter := metrics.New()
 	manager, err := processes.New(
 		[]processes.Spec{{
 			Name: "bench", Transport: "redis", Queue: queue, Concurrency: w.concurrency,
@@ -120,7 +120,7 @@ exporter := metrics.New()
 type oneDriver struct{ driver core.Driver }
 
 func (r oneDriver) Driver(processes.Endpoint) (core.Driver, error) { return r.driver, nil }
-func (oneDriver) DeadSink(processes.Spec) (core.DeadSink, error) { return nil, nil }
+func (oneDriver) DeadSink(processes.Spec) (core.DeadSink, error)   { return nil, nil }
 
 // background starts run; the returned stop ends it, waits and calls after.
 func background(ctx context.Context, run func(context.Context) error, after func() error) func() error {

@@ -5,7 +5,6 @@ import (
 	"errors"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/transport"
 )
 
 // ErrQueueInUse means that a queue cannot be drained while its workers run.
@@ -16,18 +15,4 @@ type DrainChecker interface {
 	// CheckDrain returns why Drain would refuse b now, or nil. It changes nothing. The error
 	// wraps ErrQueueInUse if workers are running.
 	CheckDrain(ctx context.Context, b core.Binding) error
-}
-
-// StoredOf returns the elements of a batch that a transport.Drainer removes after its store has returned err.
-func StoredOf[T any](batch []T, err error) (stored []T) {
-	if err == nil {
-		return batch
-	}
-	partial, isPartial := errors.AsType[*transport.PartialError](err)
-	for i, element := range batch {
-		if isPartial && partial.Stored[i] {
-			stored = append(stored, element)
-		}
-	}
-	return stored
 }

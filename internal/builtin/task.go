@@ -29,7 +29,7 @@ type taskJob struct {
 }
 
 func newTaskJob(ctx context.Context, job *core.Job) taskJob {
-	return taskJob{Job: job, ctx: ctx, attemptLimit: core.AttemptLimit(ctx, job)}
+	return taskJob{Job: job, ctx: ctx, attemptLimit: jobrun.AttemptLimit(ctx, job.Type, job.MaxAttempts)}
 }
 
 // describeJobs adds the outcomes of their needed steps to the jobs of a bulk call.

@@ -376,4 +376,4 @@ func TestCrossOriginRequestsCannotControlAHost(t *testing.T) {
 type oneDriver struct{ driver core.Driver }
 
 func (r oneDriver) Driver(processes.Endpoint) (core.Driver, error) { return r.driver, nil }
-func (oneDriver) DeadSink(processes.Spec) (core.DeadSink, error) { return nil, nil }
+func (oneDriver) DeadSink(processes.Spec) (core.DeadSink, error)   { return nil, nil }

@@ -14,9 +14,9 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/core/tier"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
+	"github.com/goconsumer/consumer/transport/internal/delaytiers"
 )
 
 // run is one execution of a job.
@@ -215,7 +215,7 @@ func TestUnroutableDueJobStaysInTheDelayQueue(t *testing.T) {
 // effect only with reject-publish and a dead-letter exchange.
 func TestTiersOfQuorumQueuesDeadLetterAtLeastOnce(t *testing.T) {
 	t.Parallel()
-	w := newFixture(t, testrabbit.V4, Options{DelayTiers: tier.Default()})
+	w := newFixture(t, testrabbit.V4, Options{DelayTiers: delaytiers.Default()})
 	w.open()
 	list := w.vhost.Server.Ctl(t, "list_queues", "-p", w.vhost.Name, "name", "arguments")
 	n := 0

@@ -15,10 +15,10 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/core/tier"
 	"github.com/goconsumer/consumer/internal/testenv/testrabbit"
 	"github.com/goconsumer/consumer/transport/amqp/internal/consume"
 	"github.com/goconsumer/consumer/transport/amqp/internal/message"
+	"github.com/goconsumer/consumer/transport/internal/delaytiers"
 )
 
 // full reports whether the suites run at full size.
@@ -148,7 +148,7 @@ func TestMixedDelaysHaveNoHeadOfLineBlocking(t *testing.T) {
 func TestDelayUsesTheLargestTierThatFits(t *testing.T) {
 	t.Parallel()
 	onEvery(t, func(t *testing.T, release testrabbit.Release, kind QueueType) {
-		w := newFixture(t, release, Options{QueueType: kind, DelayTiers: tier.Default()})
+		w := newFixture(t, release, Options{QueueType: kind, DelayTiers: delaytiers.Default()})
 		day := 24 * time.Hour
 		start := time.Now()
 		w.delayed(w.port(), 365*day, 200*day, day, 90*time.Minute, 11*time.Minute, 59*time.Second, 9*time.Second)
@@ -174,7 +174,7 @@ func TestDelayUsesTheLargestTierThatFits(t *testing.T) {
 func TestAbsurdDueTimeBlocksNoOtherJob(t *testing.T) {
 	t.Parallel()
 	onEvery(t, func(t *testing.T, release testrabbit.Release, kind QueueType) {
-		w := newFixture(t, release, Options{QueueType: kind, DelayTiers: tier.Default()})
+		w := newFixture(t, release, Options{QueueType: kind, DelayTiers: delaytiers.Default()})
 		s, n := w.open()
 		const far, past = math.MaxInt64, math.MinInt64
 		for i, due := range []int64{far, past} {

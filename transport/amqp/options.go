@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/core/tier"
 	"github.com/goconsumer/consumer/internal/base/units"
 	"github.com/goconsumer/consumer/transport"
+	"github.com/goconsumer/consumer/transport/internal/delaytiers"
 )
 
 // QueueType is the x-queue-type of the queues that the driver declares.
@@ -188,7 +189,7 @@ func (o Options) checkBulk(b core.Binding) error {
 // ladder returns the delay tiers.
 func (o Options) ladder() (tier.Ladder, error) {
 	if len(o.DelayTiers) == 0 {
-		return tier.NewLadder(tier.Default())
+		return tier.NewLadder(delaytiers.Default())
 	}
 	return tier.NewLadder(o.DelayTiers)
 }

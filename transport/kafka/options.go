@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/core/tier"
 	"github.com/goconsumer/consumer/internal/base/units"
 	"github.com/goconsumer/consumer/transport"
+	"github.com/goconsumer/consumer/transport/internal/delaytiers"
 	"github.com/goconsumer/consumer/transport/kafka/internal/group"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
 )
@@ -227,7 +228,7 @@ func (o Options) validateShare() error {
 
 func (o Options) ladder() (tier.Ladder, error) {
 	if len(o.DelayTiers) == 0 {
-		return tier.NewLadder(tier.Default())
+		return tier.NewLadder(delaytiers.Default())
 	}
 	return tier.NewLadder(o.DelayTiers)
 }

@@ -10,9 +10,6 @@ import (
 	"time"
 )
 
-// Enabled reports whether this build includes fault points.
-const Enabled = true
-
 // script parses CONSUMER_FAULTS when the first point is reached.
 var script = sync.OnceValue(func() *Script {
 	s, err := Parse(os.Getenv("CONSUMER_FAULTS"))

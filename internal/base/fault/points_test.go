@@ -147,7 +147,7 @@ func TestEveryDeclaredPointIsPassedAndEveryPassedOneIsDeclared(t *testing.T) {
 		}
 	}
 	for name := range named {
-		if _, ok := points[name]; !ok && !slices.Contains([]string{"At", "Point", "Points", "Parse", "Enabled"}, name) {
+		if _, ok := points[name]; !ok && !slices.Contains([]string{"At", "Point", "Points", "Parse"}, name) {
 			t.Errorf("fault.%s is passed and not declared in a points_*.go file", name)
 		}
 	}

@@ -12,6 +12,7 @@ type ControlKey struct{}
 
 // Control is the engine's side of the functions of the same names.
 type Control interface {
+	AttemptLimit(jobType string, own int) int
 	Cancel()
 	Extend(time.Duration) bool
 	RestartTimeout() bool
@@ -84,4 +85,13 @@ func TakeReservation(ctx context.Context) Reservation {
 		return c.TakeReservation()
 	}
 	return nil
+}
+
+// AttemptLimit returns the number of attempts that the running job gets: the lower of its own limit
+// and that of the retry policy. Outside a handler it is own.
+func AttemptLimit(ctx context.Context, jobType string, own int) int {
+	if c, ok := controlOf(ctx); ok {
+		return c.AttemptLimit(jobType, own)
+	}
+	return own
 }

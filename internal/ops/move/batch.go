@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/slicex"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/transport"
 )
@@ -28,7 +29,7 @@ func (m *move) publish(ctx context.Context, path *host.Path, port core.PublishPo
 			decoded = append(decoded, jobs[i])
 		}
 	}
-	result := &transport.PartialError{Stored: make([]bool, len(batch))}
+	result := &brokerops.PartialError{Stored: make([]bool, len(batch))}
 	err := path.Apply(ctx, decoded, func([]*host.ChangedJob) error {
 		messages := make([]core.Message, len(batch))
 		for i, stored := range batch {
@@ -87,7 +88,7 @@ func (m *move) nextPart(messages []core.Message) []core.Message {
 }
 
 // noteSent counts the messages that the target has confirmed, and fails the jobs of the others.
-func (m *move) noteSent(messages []core.Message, jobs []*host.ChangedJob, result *transport.PartialError) {
+func (m *move) noteSent(messages []core.Message, jobs []*host.ChangedJob, result *brokerops.PartialError) {
 	for i, message := range messages {
 		jobs[i].Delay = message.Delay
 		switch {

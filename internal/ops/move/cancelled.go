@@ -37,7 +37,7 @@ func (m *move) publishUncancelled(ctx context.Context, path *host.Path, port cor
 	for _, i := range brokerops.StoredOf(positions, err) {
 		hasLeft[i] = true
 	}
-	return &transport.PartialError{Stored: hasLeft, Err: err}
+	return &brokerops.PartialError{Stored: hasLeft, Err: err}
 }
 
 // dropCancelled ends the stale messages of a batch as emptying does, and reports which they are.

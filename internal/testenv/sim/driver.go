@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/transport"
 )
 
@@ -37,7 +38,7 @@ func (d Driver) Drain(_ context.Context, b core.Binding, limit int, store func([
 		}
 		err := store(batch)
 		if err != nil {
-			partial, isPartial := errors.AsType[*transport.PartialError](err)
+			partial, isPartial := errors.AsType[*brokerops.PartialError](err)
 			for i, message := range purged {
 				if !isPartial || !partial.Stored[i] {
 					d.broker.Restore(b.Queue, message)

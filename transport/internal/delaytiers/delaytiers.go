@@ -38,3 +38,8 @@ func Get(p transport.Process) []time.Duration {
 	}
 	return tiers
 }
+
+// Default returns the tiers of a process that configures none.
+func Default() []time.Duration {
+	return []time.Duration{10 * time.Second, time.Minute, 10 * time.Minute, time.Hour, 24 * time.Hour}
+}

@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/core/tier"
 	"github.com/goconsumer/consumer/internal/testenv/testkafka"
 	"github.com/goconsumer/consumer/internal/testenv/testproxy"
+	"github.com/goconsumer/consumer/transport/internal/delaytiers"
 	"github.com/goconsumer/consumer/transport/kafka"
 	"github.com/goconsumer/consumer/transport/kafka/internal/group"
 	"github.com/goconsumer/consumer/transport/kafka/internal/message"
@@ -26,7 +26,7 @@ func TestRetryDelaysAreIndependent(t *testing.T) {
 	t.Parallel()
 	const long = 2 * testqueue.Timeout
 	waits := []time.Duration{500 * time.Millisecond, time.Second, 2 * time.Second}
-	for name, tiers := range map[string][]time.Duration{"matching tiers": append(slices.Clone(waits), long), "the default tiers": tier.Default()} {
+	for name, tiers := range map[string][]time.Duration{"matching tiers": append(slices.Clone(waits), long), "the default tiers": delaytiers.Default()} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			q := testqueue.New(t, 1, kafka.Options{DelayTiers: tiers})

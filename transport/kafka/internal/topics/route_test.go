@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/goconsumer/consumer/core/tier"
+	"github.com/goconsumer/consumer/transport/internal/delaytiers"
 	"github.com/goconsumer/consumer/transport/kafka/internal/message"
 )
 
@@ -33,7 +34,7 @@ func TestPoisonCopiesSkipTheTiers(t *testing.T) {
 func TestForwardingDoesNotGrowARecord(t *testing.T) {
 	t.Parallel()
 	set := Set{Topic: "orders", Group: "g"}
-	set.Ladder, _ = tier.NewLadder(tier.Default())
+	set.Ladder, _ = tier.NewLadder(delaytiers.Default())
 	r := &kgo.Record{Topic: "orders", Offset: 7, Value: []byte(envelope), Headers: []kgo.RecordHeader{{Key: "own", Value: []byte("x")}}, Timestamp: time.Now()}
 	size := 0
 	for i := range 60 {
