@@ -20,6 +20,7 @@ const (
 	OpExtend  Op = "extend"
 	OpPublish Op = "publish"
 	OpInspect Op = "inspect"
+	opClose   Op = "close"
 )
 
 // Fault describes an injected failure and the calls that it affects.

@@ -196,19 +196,24 @@ func (s *source) Stop(context.Context) error {
 	return nil
 }
 
-func (s *source) Close(context.Context) error {
+func (s *source) Close(ctx context.Context) error {
+	err := s.m.checkFaults(ctx, opClose)
 	s.m.mu.Lock()
 	if !s.closed {
 		s.closed = true
 		close(s.closing)
 		if !s.d.crashed {
-			s.q.leave(s)
+			if err != nil {
+				s.scheduleRecovery() // the broker did not see the close
+			} else {
+				s.q.leave(s)
+			}
 		}
 		s.q.notify()
 	}
 	s.m.mu.Unlock()
 	s.background.Wait()
-	return nil
+	return err
 }
 
 // scheduleRecovery makes the broker detect a dead source after Shape.Recovery.

@@ -25,7 +25,7 @@ func TestUnsupportedCommandsNameTheTransport(t *testing.T) {
 	}
 	defer s.Close()
 	_, moveErr := move.Run(t.Context(), s, "a", "b", move.Options{})
-	_, diffErr := describe.DiffTopology(t.Context(), s, "a")
+	_, diffErr := describe.DiffTopology(t.Context(), s.Connections, "a")
 	_, benchErr := bench.Run(t.Context(), s.Roles, "a", bench.Options{Jobs: 1, Samples: 1})
 	for command, err := range map[string]error{"move": moveErr, "topology": diffErr, "bench": benchErr} {
 		if !errors.Is(err, errors.ErrUnsupported) || err.Error() != "transport t does not support "+command {

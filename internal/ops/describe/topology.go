@@ -5,27 +5,26 @@ import (
 	"slices"
 
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/transport"
 )
 
 // DiffTopology compares the broker objects of a process with its config.
-func DiffTopology(ctx context.Context, s *wiring.Service, name string) ([]transport.Object, error) {
-	process, manager, err := host.DriverAs[transport.TopologyManager](s.Connections, name, "topology")
+func DiffTopology(ctx context.Context, connections *host.Connections, name string) ([]transport.Object, error) {
+	process, manager, err := host.DriverAs[transport.TopologyManager](connections, name, "topology")
 	if err != nil {
 		return nil, err
 	}
-	return manager.DiffTopology(ctx, s.Binding(process))
+	return manager.DiffTopology(ctx, connections.Binding(process))
 }
 
 // ApplyTopology creates the missing broker objects of a process and returns the state of
 // all objects afterwards. It never deletes one.
-func ApplyTopology(ctx context.Context, s *wiring.Service, name string) ([]transport.Object, error) {
-	process, manager, err := host.DriverAs[transport.TopologyManager](s.Connections, name, "topology")
+func ApplyTopology(ctx context.Context, connections *host.Connections, name string) ([]transport.Object, error) {
+	process, manager, err := host.DriverAs[transport.TopologyManager](connections, name, "topology")
 	if err != nil {
 		return nil, err
 	}
-	b := s.Binding(process)
+	b := connections.Binding(process)
 	before, err := manager.DiffTopology(ctx, b)
 	if err != nil {
 		return nil, err

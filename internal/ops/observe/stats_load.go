@@ -6,8 +6,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/ops"
-	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -27,7 +27,7 @@ func (o *Observer) addLoad(ctx context.Context, s *ProcessStats, process *config
 	case view != nil && view.running != nil:
 		s.Running = view.running
 		if s.Retrying != nil { // tracking works, and its records cover the other hosts too
-			s.Running = larger(s.Running, countActive(ctx, o.service, process.Name))
+			s.Running = larger(s.Running, countActive(ctx, o.service.Tracker, process.Name))
 		}
 	}
 	if process.Traits.ReadyIncludesInFlight && broker.Ready != nil && s.Running != nil {
@@ -50,8 +50,7 @@ func (o *Observer) addLoad(ctx context.Context, s *ProcessStats, process *config
 }
 
 // countActive returns how many jobs of a process tracking lists as running, or nil if that is unknown.
-func countActive(ctx context.Context, s *wiring.Service, process string) *int64 {
-	tracker := s.Tracker
+func countActive(ctx context.Context, tracker *track.Tracker, process string) *int64 {
 	if tracker == nil {
 		return nil
 	}

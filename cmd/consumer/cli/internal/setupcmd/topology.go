@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
+	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/describe"
-	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/transport"
 )
 
@@ -39,7 +39,7 @@ func topologyCommand(p *app.Program) *cobra.Command {
 	}))
 }
 
-func topologyAction(p *app.Program, action func(context.Context, *wiring.Service, string) ([]transport.Object, error), cmd *cobra.Command) *cobra.Command {
+func topologyAction(p *app.Program, action func(context.Context, *host.Connections, string) ([]transport.Object, error), cmd *cobra.Command) *cobra.Command {
 	var names []string
 	app.AddProcessesFlag(cmd, &names, app.AllEnabledByDefault)
 	output := app.AddOutputFlag(cmd)
@@ -52,7 +52,7 @@ func topologyAction(p *app.Program, action func(context.Context, *wiring.Service
 		rows := []processObject{}
 		var failed error
 		for _, process := range picked {
-			objects, err := action(cmd.Context(), service, process.Name)
+			objects, err := action(cmd.Context(), service.Connections, process.Name)
 			if err != nil {
 				failed = errors.Join(failed, app.BrokerError(fmt.Errorf("process %s: %w", process.Name, err)))
 			}
