@@ -66,6 +66,7 @@ type child struct {
 
 	finished  chan struct{} // closed when Run returns
 	refreshes refreshes
+	notified  chan struct{} // capacity 1; it needs no lock
 
 	overrideChanged chan struct{} // capacity 1; makes writeCommands send override
 
@@ -88,7 +89,7 @@ func newChild(spec Spec, config supervision.Child, watch core.Listener, relay fu
 	c := &child{
 		spec: spec, config: config, watch: watch, relay: relay, onRecycleMemory: onRecycleMemory, output: output,
 		aborting: make(chan struct{}), commands: make(chan command, 64), overrideChanged: make(chan struct{}, 1),
-		finished: make(chan struct{}), refreshes: refreshes{changed: make(chan struct{}, 1)},
+		finished: make(chan struct{}), refreshes: refreshes{changed: make(chan struct{}, 1)}, notified: make(chan struct{}, 1),
 	}
 	c.send(command{Op: opSetup, Setup: config.Setup})
 	return c
@@ -181,6 +182,8 @@ func (c *child) writeCommands(pipe io.Writer, ended <-chan struct{}) {
 		case <-ended:
 			return
 		case next = <-c.commands:
+		case <-c.notified:
+			next = command{Op: opNotify}
 		case <-c.overrideChanged:
 			c.mu.Lock()
 			next = command{Op: opOverride, Override: c.override}

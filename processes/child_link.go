@@ -36,6 +36,7 @@ type Link struct {
 	commands  *gob.Decoder
 	reports   *sender[report]
 	onRefresh func(ctx context.Context, dir string)
+	onNotify  func()
 
 	mu     sync.Mutex
 	busy   bool // the parent knows that handlers may be running
@@ -157,6 +158,10 @@ func (l *Link) readCommands(ctx context.Context, m *Manager, start, stop func())
 			m.Abort()
 		case opRefresh:
 			refreshed = l.refreshAfter(ctx, refreshed, o.Dir)
+		case opNotify:
+			if l.onNotify != nil {
+				l.onNotify()
+			}
 		}
 	}
 }

@@ -29,6 +29,7 @@ const (
 	opStop                   // graceful shutdown
 	opAbort                  // forced shutdown
 	opRefresh                // call Link.OnRefresh's function
+	opNotify                 // call Link.OnNotify's function
 )
 
 type command struct {

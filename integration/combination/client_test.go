@@ -44,7 +44,7 @@ type environment interface {
 // features are in the order of the consumer command.
 func features(deadLetters sim.Feature) []sim.Feature {
 	outer := wired.Named("addresses", "fan-out", "reconcile", "tracking", "unique", "debounce", "idempotency", "circuit_breaker",
-		"concurrency_limit", "rate_limit", "waiting", "checkpoint", "workflows")
+		"key_limits", "concurrency_limit", "rate_limit", "waiting", "checkpoint", "workflows")
 	return slices.Concat(outer, []sim.Feature{deadLetters}, wired.Named("fleet", "jobtypes", "history", "outcome"))
 }
 
@@ -145,6 +145,10 @@ func (c *client) perform(ctx context.Context, e *event) {
 	defer func() { e.end = time.Now() }()
 	if e.isOnQueue() {
 		e.err = c.performOnQueue(ctx, e)
+		return
+	}
+	if e.is(actLimit) {
+		e.err = c.changeLimit(ctx, e)
 		return
 	}
 	if e.target != nil {

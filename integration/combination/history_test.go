@@ -290,6 +290,8 @@ func (h *history) String() string {
 	for _, e := range h.events {
 		if e.isFault() {
 			add(e.begin, e.end, "fault: %s (host %d, %s%s)", e.action, e.hostID, e.server, e.process)
+		} else if e.is(actLimit) {
+			add(e.begin, e.end, "%s %s %+v: %v", e.action, e.process, *e.limit, e.err)
 		} else if e.isOnQueue() {
 			add(e.begin, e.end, "%s %s: %v", e.action, e.process, e.err)
 		} else if e.target != nil {

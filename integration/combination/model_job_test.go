@@ -195,6 +195,8 @@ func (m model) serversOf(e *event) []server {
 		return nil
 	case e.is(actErase):
 		return []server{broker, trackingStore, stateStore, deadStore}
+	case e.is(actLimit):
+		return []server{stateStore}
 	case e.is(actWait):
 		return []server{trackingStore}
 	case e.is(actForeign), e.is(actPublish) && e.job.uniqueKey == "" && e.job.keySpec == keySpec{}:

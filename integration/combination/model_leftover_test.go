@@ -46,7 +46,7 @@ func (p *publish) hasSaved(value string) bool {
 func (m model) belongsToNoJob(key string) bool {
 	features := []string{
 		"addresses", "processes", "jobtypes", "reconcile", "upkeep", "missing", "moving", "fleet", "history", "samples", "breaker",
-		"crashes", "waiting", "outcomes", "notify", "notify_hidden", "{workflows}:withdrawn",
+		"crashes", "waiting", "removed", "key_limits", "outcomes", "notify", "notify_hidden", "{workflows}:withdrawn",
 	}
 	if m.variant != outside { // see readLastKeys
 		features = append(features, "{workflows}", "{unique}")

@@ -1,6 +1,7 @@
 package combination
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -20,16 +21,19 @@ func (m model) rateHolds() {
 		tolerance = 200 * time.Millisecond
 	}
 	var counted []*run
+	rates := map[*run]int{} // Each rate has its own count.
 	for _, r := range m.runs {
-		reason := m.mayBeForgotten(m.admittedAt(r), r.Start)
+		rate := m.rateOf(r)
+		reason := cmp.Or(m.mayBeForgotten(m.admittedAt(r), r.Start), excuseIf(rate == 0, "the rate of its key was changing"))
 		if reason == "" {
 			counted = append(counted, r)
+			rates[r] = rate
 		}
-		bucket := filter(counted, func(other *run) bool { return sharesLimit(r, other, m.byTenant) })
+		bucket := filter(counted, func(other *run) bool { return sharesLimit(r, other, m.byTenant) && rates[other] == rate })
 		slices.SortFunc(bucket, func(a, b *run) int { return m.admittedAt(a).Compare(m.admittedAt(b)) })
 		var early time.Duration
 		for i, first := range bucket {
-			needed := m.timeFor(len(bucket) - i)
+			needed := m.timeFor(len(bucket)-i, rate)
 			early = max(early, needed-r.Start.Sub(m.admittedAt(first)))
 		}
 		m.expectUnless(reason, r.publish, early <= tolerance, "%s started at %s, %s before the rate allows it", r.publish, m.clock(r.Start), early)
@@ -37,13 +41,13 @@ func (m model) rateHolds() {
 }
 
 // timeFor returns the shortest time in which the rate limit allows a number of starts.
-func (s settings) timeFor(starts int) time.Duration {
+func (s settings) timeFor(starts, rate int) time.Duration {
 	if s.hasFixedWindow() {
 		// The starts may fill the end of one window and the beginning of another.
-		windows := (starts + s.rate - 1) / s.rate
+		windows := (starts + rate - 1) / rate
 		return time.Duration(windows-2) * time.Second
 	}
-	return time.Duration(starts-s.burst) * time.Second / time.Duration(s.rate)
+	return time.Duration(starts-min(s.burst, rate)) * time.Second / time.Duration(rate)
 }
 
 func (m model) concurrencyHolds() {
@@ -68,8 +72,9 @@ func (m model) concurrencyLimitHolds() {
 		running = append(running, r)
 		mayLosePermit := func(other *run) excuse { return m.mayLoseLease(other, r.Start) }
 		permitted := filter(running, func(other *run) bool { return mayLosePermit(other) == "" })
+		limit := m.permitsOf(r)
 		// An excuse covers only the runs that have it.
-		reason := excuseIf(len(permitted) <= m.limit, firstExcuse(running, mayLosePermit))
-		m.expectUnless(reason, r.publish, len(running) <= m.limit, "%s at %s is one of %d running jobs", r.publish, m.clock(r.Start), len(running))
+		reason := excuseIf(len(permitted) <= limit, firstExcuse(running, mayLosePermit))
+		m.expectUnless(reason, r.publish, len(running) <= limit, "%s at %s is one of %d running jobs", r.publish, m.clock(r.Start), len(running))
 	}
 }

@@ -145,6 +145,8 @@ type step struct {
 	process string    // of an action on a whole queue
 	during  *jobSpec  // if set, after counts from its start, and the step hits its host
 
+	limit *limitChange // of actLimit
+
 	host        int
 	server      server
 	duration    time.Duration
@@ -153,7 +155,9 @@ type step struct {
 	isPlanned   bool // see plan.actions
 }
 
-func (s step) isFault() bool { return s.job == nil && s.target == nil && !s.isOnQueue() }
+func (s step) isFault() bool {
+	return s.job == nil && s.target == nil && s.limit == nil && !s.isOnQueue()
+}
 
 func (s step) isServerFault() bool {
 	return slices.Contains([]action{actOutage, actStall, actLoseReply, actReboot}, s.action)
@@ -279,6 +283,7 @@ func generate(seed int, adapt func(*rand.Rand, *settings)) scenario {
 	if s.limitsTenantsInTurn() {
 		s.addFlood(r)
 	}
+	s.addLimitChanges(rand.New(rand.NewPCG(uint64(seed), 21)))
 	return s
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/ops/limits"
 	"github.com/goconsumer/consumer/internal/ops/manage"
 	"github.com/goconsumer/consumer/internal/ops/move"
 	"github.com/goconsumer/consumer/internal/testenv"
@@ -41,7 +42,7 @@ func (b backlog) publish(n int, delay time.Duration) {
 func (b backlog) figures() (stats core.QueueStats, postponed int) {
 	stats, err := b.client.Queues.Stats(b.t.Context(), "p")
 	testenv.Must(b.t, err)
-	usage, err := b.client.Concurrency.List(b.t.Context(), "p")
+	usage, err := limits.List(b.t.Context(), b.client, limits.Query{Process: "p"})
 	testenv.Must(b.t, err)
 	for _, key := range usage[0].Keys {
 		postponed += key.Postponed

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/integration/internal/e2e"
-	"github.com/goconsumer/consumer/internal/feature/concurrency"
+	"github.com/goconsumer/consumer/internal/ops/limits"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
 )
@@ -133,8 +133,8 @@ func TestCommandAndRouteShowBusiestKeys(t *testing.T) {
 		l.Extend("isolation: os")
 		b.Push(t, "play", append(limitedJobs(4, "busy", 300_000), limitedJobs(1, "quiet", 300_000)...))
 		l.Start(e2e.Worker, nil, "run", "--all")
-		const want = `[{"process":"play","limit":2,"by":"meta.tenantId","keys":[` +
-			`{"key":"busy","running":2,"waiting":2,"postponed":0},{"key":"quiet","running":1,"waiting":0,"postponed":0}]}]`
+		const want = `[{"process":"play","kind":"concurrency","limit":2,"by":"meta.tenantId","own_keys":0,"keys":[` +
+			`{"key":"busy","limit":2,"own":false,"running":2,"waiting":2,"postponed":0},{"key":"quiet","limit":2,"own":false,"running":1,"waiting":0,"postponed":0}]}]`
 		e2e.Eventually(t, time.Minute, "the route lists both keys", func() bool {
 			_, body := e2e.Get(addr, "/api/v1/limits")
 			return strings.Contains(body, want)
@@ -143,13 +143,55 @@ func TestCommandAndRouteShowBusiestKeys(t *testing.T) {
 			t.Errorf("an unknown process gives %d %s", status, body)
 		}
 		cli := e2e.CLI{Lab: l, Binary: e2e.Worker}
-		var all []concurrency.Usage
+		var all []limits.Usage
 		cli.Decode(&all, "limits", "play")
-		if len(all) != 1 || len(all[0].Keys) != 2 || all[0].Keys[0].Running != 2 {
+		if len(all) != 1 || len(all[0].Keys) != 2 || *all[0].Keys[0].Running != 2 {
 			t.Errorf("the command gives %+v", all)
 		}
 		if table := cli.Command("limits"); !strings.Contains(table, "quiet") {
 			t.Errorf("the table is\n%s", table)
 		}
 	}, "Redis")
+}
+
+func TestRoutesChangeTheLimitOfAKeyInAChildProcess(t *testing.T) {
+	t.Parallel()
+	e2e.EachBrokerIfFull(t, func(t *testing.T, b e2e.Broker) {
+		l, _ := newLimitedLab(t, b)
+		addr := e2e.FreeAddress(t)
+		l.Edit("state:", "admin: {listen: \""+addr+"\"}\nstate:")
+		l.Extend("isolation: os")
+		b.Push(t, "play", limitedJobs(4, "a/b", 300_000))
+		l.Start(e2e.Worker, nil, "run", "--all")
+		await := func(want string) {
+			t.Helper()
+			e2e.Eventually(t, time.Minute, "the route lists "+want, func() bool {
+				_, body := e2e.Get(addr, "/api/v1/limits")
+				return strings.Contains(body, want)
+			})
+		}
+		send := func(method, query, body string, want int) {
+			t.Helper()
+			request, err := http.NewRequestWithContext(t.Context(), method, "http://"+addr+"/api/v1/processes/play/limits"+query, strings.NewReader(body))
+			testenv.Must(t, err)
+			request.Header.Set("Content-Type", "application/json")
+			response, err := http.DefaultClient.Do(request)
+			testenv.Must(t, err)
+			defer response.Body.Close()
+			if response.StatusCode != want {
+				t.Fatalf("%s %s %s gives %d, want %d", method, query, body, response.StatusCode, want)
+			}
+		}
+		await(`"limit":2,"own":false,"running":2`)
+		send(http.MethodPut, "?key=a%2Fb", `{}`, http.StatusBadRequest)
+		send(http.MethodPut, "?key=a%2Fb", `{"rate":3}`, http.StatusUnprocessableEntity)
+		send(http.MethodPut, "?key=a%2Fb", `{"concurrency":3}`, http.StatusNoContent)
+		await(`"limit":3,"own":true,"running":3`)
+		send(http.MethodDelete, "?key=a%2Fb", "", http.StatusNoContent)
+		await(`"limit":2,"own":false,"running":3`)
+		e2e.Eventually(t, time.Minute, "the audit trail has both changes", func() bool {
+			_, body := e2e.Get(addr, "/api/v1/audit")
+			return strings.Contains(body, "reset-key-limit") && strings.Contains(body, `"set-key-limit`) && strings.Contains(body, "a/b")
+		})
+	})
 }

@@ -42,7 +42,7 @@ func (p *Process) Check() (mistakes []Mistake) {
 		add("concurrency_limit", errors.New("has no limit"))
 	}
 	add("debounce", p.Debounce.check())
-	add("rate_limit", p.RateLimit.check())
+	add("rate_limit", p.RateLimit.Check())
 	return mistakes
 }
 

@@ -32,13 +32,17 @@ type RateLimit struct {
 	FixedWindow bool
 }
 
-func (r RateLimit) check() error {
+// Interval returns the time between two starts at an even pace. It needs a limit.
+func (r RateLimit) Interval() time.Duration { return r.Per / time.Duration(r.Limit) }
+
+// Check returns a predicate about the limit if that is invalid.
+func (r RateLimit) Check() error {
 	switch {
 	case r == RateLimit{}:
 		return nil
 	case r.Limit < 1 || r.Per <= 0 || r.Per > 366*24*time.Hour:
 		return errors.New("needs a limit of at least 1 and a period of at most a year")
-	case r.Per/time.Duration(r.Limit) < time.Microsecond:
+	case r.Interval() < time.Microsecond:
 		return errors.New("allows more than 1,000,000 jobs a second; lower the limit or remove it")
 	case r.Burst < 0 || r.Burst > r.Limit:
 		return errors.New("needs a burst between 1 and the limit")

@@ -71,6 +71,8 @@ type Attachment struct {
 	Context func(context.Context) context.Context
 	// Reloaded is called after a Host has switched to a new configuration.
 	Reloaded func(*config.Config)
+	// Instructed is called when operators have changed something for all hosts, also in child processes. It must not block.
+	Instructed func()
 	// Flush may delay the end of a graceful shutdown until a store is back; see processes.Options.
 	Flush func(context.Context)
 	// Finish ends the feature's background work and makes its last writes; see Roles.Finish. It may be called again.
@@ -94,6 +96,16 @@ func (f *Features) Extensions(process *config.Process) []core.Extension {
 		}
 	}
 	return all
+}
+
+// Instructed calls Attachment.Instructed, here and in the host's child processes.
+func (h *Host) Instructed() {
+	for _, a := range h.runner.features.list {
+		if a.Instructed != nil {
+			a.Instructed()
+		}
+	}
+	h.manager.NotifyChildren()
 }
 
 // finish goes in reverse order, because an inner feature writes through the outer ones.

@@ -85,6 +85,7 @@ func ServeReplica(ctx, abort context.Context, link *processes.Link, opts Options
 	defer h.commands.Kill()
 	defer context.AfterFunc(abort, h.manager.Abort)()
 	link.OnRefresh(h.replaceOwnWorkers)
+	link.OnNotify(h.Instructed)
 	return link.Serve(ctx, h.manager)
 }
 

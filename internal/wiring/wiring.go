@@ -19,6 +19,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/inserts"
 	"github.com/goconsumer/consumer/internal/feature/jobtypes"
 	"github.com/goconsumer/consumer/internal/feature/keycheck"
+	"github.com/goconsumer/consumer/internal/feature/keylimit"
 	"github.com/goconsumer/consumer/internal/feature/manifest"
 	"github.com/goconsumer/consumer/internal/feature/outbox"
 	"github.com/goconsumer/consumer/internal/feature/outcome"
@@ -49,6 +50,7 @@ type Service struct {
 	History     *history.Feature
 	Idempotency *idempotency.Feature
 	Inserts     *inserts.Feature
+	KeyLimits   *keylimit.Feature
 	Manifests   *manifest.Feature
 	Outbox      *outbox.Feature
 	Outcomes    *outcome.Feature
@@ -135,8 +137,9 @@ func Build(cfg *config.Config, opts Options) (*Service, error) {
 	})
 	s.Idempotency = idempotency.New(idempotency.Deps{Settings: s.Settings, Stores: s.Stores, Reconciler: s.Reconciler})
 	s.Breakers = breaker.New(breaker.Deps{Settings: s.Settings, Stores: s.Stores, Runner: s.Runner, Tracker: s.Tracker})
-	s.Waiting = waiting.New(waiting.Deps{Settings: s.Settings, Stores: s.Stores, Tracker: s.Tracker})
-	s.Concurrency = concurrency.New(concurrency.Deps{Settings: s.Settings, Stores: s.Stores, Queues: s.Queues, Waiting: s.Waiting})
+	s.Waiting = waiting.New(waiting.Deps{Settings: s.Settings, Connections: s.Connections, Stores: s.Stores, Tracker: s.Tracker})
+	s.KeyLimits = keylimit.New(keylimit.Deps{Settings: s.Settings, Stores: s.Stores, Runner: s.Runner, Fleet: s.Fleet, Waiting: s.Waiting})
+	s.Concurrency = concurrency.New(concurrency.Deps{Settings: s.Settings, Stores: s.Stores, Queues: s.Queues, Waiting: s.Waiting, KeyLimits: s.KeyLimits})
 	s.Workflows = workflow.New(workflow.Deps{
 		Settings: s.Settings, Stores: s.Stores, Publishers: s.Publishers, Queues: s.Queues,
 		Fleet: s.Fleet, Reconciler: s.Reconciler, Tracing: s.Tracing, Idempotency: s.Idempotency, Tracker: s.Tracker,
@@ -186,8 +189,9 @@ func (s *Service) Attachments() []host.Attachment {
 		s.Idempotency.Attachment(),
 		keycheck.Attachment(s.Logger()),
 		s.Breakers.Attachment(),
+		s.KeyLimits.Attachment(),
 		s.Concurrency.Attachment(),
-		ratelimit.Attachment(ratelimit.Deps{Stores: s.Stores}),
+		ratelimit.Attachment(ratelimit.Deps{Stores: s.Stores, KeyLimits: s.KeyLimits}),
 		s.Workflows.Attachment(),
 		s.Checkpoints.Attachment(),
 		connloss.Attachment(connloss.Deps{Settings: s.Settings, Stores: s.Stores}),

@@ -13,6 +13,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/feature/keylimit"
 	"github.com/goconsumer/consumer/internal/feature/ratelimit"
 	"github.com/goconsumer/consumer/internal/feature/waiting"
 	"github.com/goconsumer/consumer/internal/host"
@@ -58,7 +59,7 @@ func simulate(t *testing.T, shape drivertest.Shape, keys string, test func(*test
 	sim.Run(t, func(t *testing.T, w *sim.World) {
 		sim.SkipToPresent()
 		l := &lab{World: w, t: t, broker: w.AddBroker("broker", shape), registry: core.NewRegistry()}
-		w.Features = []sim.Feature{sim.With(New), sim.With(ratelimit.Attachment), sim.With(waiting.New)}
+		w.Features = []sim.Feature{sim.With(New), sim.With(ratelimit.Attachment, keylimit.New), sim.With(waiting.New)}
 		w.Config = fmt.Sprintf("transports: {broker: {url: 'memory://broker'}}\nstate: {store: memory}\ndefaults: {retry: {max_attempts: 5}}\n"+
 			"processes:\n  p: {transport: broker, queue: q, concurrency: %d, %s}\n", slots, keys)
 		testenv.Must(t, l.registry.Handle("*", l.run))

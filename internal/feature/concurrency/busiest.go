@@ -7,39 +7,31 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/state"
 )
 
 const (
 	// maxListed is the most keys in the list of one process.
 	maxListed = 50 // keys of one process
-	// maxValueBytes is the length to which the value of a listed key is cut.
-	maxValueBytes  = 100
+	// MaxLabelBytes is the length to which the value of a listed key is cut.
+	MaxLabelBytes  = 100
 	reportInterval = time.Second
 	listedFor      = 5 * reportInterval / 2
 	brokerTimeout  = 3 * time.Second
 )
 
-// Usage is the concurrency limit of one process and its busiest keys.
-type Usage struct {
-	Process string     `json:"process"`
-	Limit   int        `json:"limit" doc:"Jobs that may run at once for each key, according to the config of the answering program."`
-	By      string     `json:"by,omitempty" doc:"type or a meta key. Absent if the whole process has one limit."`
-	Keys    []KeyUsage `json:"keys" nullable:"false" doc:"Up to 50 keys that have jobs, busiest first. A key can take a second to appear."`
-}
-
 // KeyUsage is the load on one key, across all hosts.
 type KeyUsage struct {
-	Key       string `json:"key" doc:"The job type or meta value, cut to 100 bytes. Empty without by, and for jobs that lack the value."`
-	Running   int    `json:"running" doc:"Jobs that have a permit."`
-	Waiting   int    `json:"waiting" doc:"Jobs that wait for a permit in a worker."`
-	Postponed int    `json:"postponed" doc:"Jobs that were postponed at the broker. Jobs that no worker has seen are not counted."`
+	// Key is cut to MaxLabelBytes. Hash is state.Hash of the whole key, or empty if that is unknown.
+	Key, Hash string
+	// The waiting jobs are in a worker, and the postponed ones at the broker.
+	Running, Waiting, Postponed int
 }
 
 // report offers the limiter's busiest keys to the list, at most once per reportInterval.
@@ -60,63 +52,67 @@ func (l *limiter) busiest() (listed []listedKey) {
 	}
 	keys := slices.SortedFunc(maps.Values(l.keys), func(a, b *key) int { return cmp.Compare(b.load(), a.load()) })
 	for _, k := range keys[:min(len(keys), maxListed)] {
-		listed = append(listed, listedKey{name: k.name, value: errtext.CutEnd(k.value, maxValueBytes), load: k.load()})
+		listed = append(listed, listedKey{name: k.name, value: errtext.CutEnd(k.value, MaxLabelBytes), load: k.load()})
 	}
 	return listed
 }
 
 func (k *key) load() int { return k.last.running + k.last.backlog }
 
-// List returns the usage of the named process, or with an empty name that of all processes with a
-// concurrency limit.
-func (f *Feature) List(ctx context.Context, name string) ([]Usage, error) {
-	selected := f.Config().Processes
-	if name != "" {
-		p, err := f.Process(name)
-		if err != nil {
-			return nil, err
-		}
-		selected = []*config.Process{p}
-		if p.ConcurrencyLimit.Limit == 0 {
-			return nil, host.Errorf(errors.ErrUnsupported, "process %s has no concurrency limit", p.Name)
-		}
+// Busiest returns the keys of a process's concurrency limit that have jobs, busiest first. also is a key that is
+// read even if it is not among the busiest, or "".
+func (f *Feature) Busiest(ctx context.Context, p *config.Process, also string) ([]KeyUsage, error) {
+	if p.ConcurrencyLimit.Limit == 0 {
+		return nil, host.Errorf(errors.ErrUnsupported, "process %s has no concurrency limit", p.Name)
 	}
-	all := []Usage{}
-	for _, p := range selected {
-		if p.ConcurrencyLimit.Limit == 0 {
-			continue
-		}
-		store, err := f.readStore()
-		if err != nil {
-			return nil, err
-		}
-		keys, err := readKeys(ctx, storeOn(store), p.Name, p.ConcurrencyLimit.By)
-		if err != nil {
-			return nil, fmt.Errorf("read the concurrency limit of %s: %w", p.Name, err)
-		}
-		keys = f.countPostponed(ctx, p, keys)
-		all = append(all, Usage{p.Name, p.ConcurrencyLimit.Limit, p.ConcurrencyLimit.By, keys})
-	}
-	return all, nil
-}
-
-func (f *Feature) readStore() (*state.Store, error) {
 	if cfg := f.StateConfig().State; cfg != nil && cfg.Transport == "" && f.Role() != host.RoleHost {
 		return nil, host.Errorf(errors.ErrUnsupported, "the state store is in the memory of the host: ask its REST API, or set state.transport")
 	}
-	return f.Stores.State()
+	store, err := f.Stores.State()
+	if err != nil {
+		return nil, err
+	}
+	keys, err := readKeys(ctx, storeOn(store), p.Name, p.ConcurrencyLimit.By, also)
+	if err != nil {
+		return nil, fmt.Errorf("read the concurrency limit of %s: %w", p.Name, err)
+	}
+	keys = f.countPostponed(ctx, p, keys)
+	if also != "" {
+		return keys, nil
+	}
+	return keys[:min(len(keys), maxListed)], nil
 }
 
-func readKeys(ctx context.Context, store store, process, by string) (keys []KeyUsage, err error) {
+func readKeys(ctx context.Context, store store, process, by, also string) (keys []KeyUsage, err error) {
 	listed := []listedKey{{name: keyName(process, "")}}
 	if by != "" {
 		listed, err = store.busiest(ctx, process)
 		if err != nil {
 			return nil, err
 		}
+		wanted := listedKey{name: keyName(process, also), value: errtext.CutEnd(also, MaxLabelBytes)}
+		if also != "" && !slices.ContainsFunc(listed, func(k listedKey) bool { return k.name == wanted.name }) {
+			listed = append(listed, wanted)
+		}
 	}
 	keys, err = store.usage(ctx, listed)
+	for i := range keys {
+		keys[i].Hash = strings.TrimPrefix(listed[i].name, keyPrefix(process))
+	}
 	return busiestFirst(keys), err
+}
+
+// Recount returns the figures of a queue that the other interfaces show.
+func (f *Feature) Recount(ctx context.Context, p *config.Process) (core.QueueStats, error) {
+	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
+	defer cancel()
+	sample := f.Queues.Samples().Recent(ctx, p.Name)[0]
+	return sample.Stats, sample.Err
+}
+
+// WaitingKeys returns the keys whose jobs wait for a reason, busiest first.
+func WaitingKeys(held *core.Waiting, reason, by string) []KeyUsage {
+	return withPostponed(nil, reasonIn(held, reason), by)
 }
 
 // countPostponed corrects the store's estimates of postponed jobs. Those cover only the next few minutes, and
@@ -124,18 +120,15 @@ func readKeys(ctx context.Context, store store, process, by string) (keys []KeyU
 func (f *Feature) countPostponed(ctx context.Context, p *config.Process, keys []KeyUsage) []KeyUsage {
 	held, _ := f.Waiting.Read(ctx, p.Name)
 	estimated := slices.ContainsFunc(keys, func(k KeyUsage) bool { return k.Postponed > 0 })
-	if !estimated && reasonIn(held).Jobs == 0 {
+	if !estimated && reasonIn(held, Reason).Jobs == 0 {
 		return keys
 	}
-	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
-	defer cancel()
-	sample := f.Queues.Samples().Recent(ctx, p.Name)[0]
-	stats, err := sample.Stats, sample.Err
+	stats, err := f.Recount(ctx, p)
 	if err == nil && stats.Waiting != nil {
 		held = stats.Waiting
 	}
 	if held != nil {
-		return withPostponed(keys, reasonIn(held), p.ConcurrencyLimit.By)
+		return withPostponed(keys, reasonIn(held, Reason), p.ConcurrencyLimit.By)
 	}
 	if err == nil && stats.Ready != nil && stats.Delayed != nil {
 		for i := range keys {
@@ -145,10 +138,10 @@ func (f *Feature) countPostponed(ctx context.Context, p *config.Process, keys []
 	return busiestFirst(keys)
 }
 
-// reasonIn returns the part of held, which may be nil, that waits for a concurrency limit.
-func reasonIn(held *core.Waiting) core.WaitingReason {
+// reasonIn returns the part of held, which may be nil, that waits for a reason.
+func reasonIn(held *core.Waiting, name string) core.WaitingReason {
 	for _, reason := range cmp.Or(held, &core.Waiting{}).Reasons {
-		if reason.Reason == Reason {
+		if reason.Reason == name {
 			return reason
 		}
 	}
@@ -187,5 +180,5 @@ func busiestFirst(keys []KeyUsage) []KeyUsage {
 	slices.SortFunc(keys, func(a, b KeyUsage) int {
 		return cmp.Or(cmp.Compare(b.Running+b.Waiting+b.Postponed, a.Running+a.Waiting+a.Postponed), cmp.Compare(a.Key, b.Key))
 	})
-	return keys[:min(len(keys), maxListed)]
+	return keys
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/keylimit"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/state/writer"
@@ -32,6 +33,9 @@ type Deps struct {
 	Queues  interface{ Samples() host.Samples }
 	Waiting interface {
 		Read(ctx context.Context, process string) (*core.Waiting, error)
+	}
+	KeyLimits interface {
+		SourceOf(*config.Process) *keylimit.Source
 	}
 }
 
@@ -51,6 +55,9 @@ func (f *Feature) Attachment() host.Attachment {
 		return f.Stores.WithState(func(store *state.Store) core.Extension {
 			l := newLimiter(storeOn(store), p.Name, p.ConcurrencyLimit, f.Stores.Writer())
 			l.hasPriorities = p.Priority == core.PriorityLevels
+			if l.By != "" {
+				l.source = f.KeyLimits.SourceOf(p)
+			}
 			return l.extension()
 		})
 	}}

@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/feature/keylimit"
 	"github.com/goconsumer/consumer/internal/feature/waiting"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
@@ -62,7 +63,7 @@ func simulate(t *testing.T, test func(*testing.T, *fleet)) {
 func simulateOnce(t *testing.T, test func(*testing.T, *fleet)) {
 	sim.Run(t, func(t *testing.T, w *sim.World) {
 		f := &fleet{World: w, broker: w.AddBroker("broker", drivertest.Republishing()), running: map[string]int{}, peak: map[string]int{}}
-		w.Features = []sim.Feature{sim.With(New, waiting.New), sim.Extending(f.countPostponed)}
+		w.Features = []sim.Feature{sim.With(New, waiting.New, keylimit.New), sim.Extending(f.countPostponed)}
 		defer func() {
 			w.Stop()
 			time.Sleep(24 * time.Hour) // abandoned handlers return

@@ -1,13 +1,11 @@
 package concurrency
 
 import (
-	"errors"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
@@ -92,14 +90,11 @@ func TestListShowsBusiestKeys(t *testing.T) {
 		f.push(1, long, time.Minute)
 		f.push(4, "busy", time.Minute)
 		time.Sleep(2 * time.Second)
-		all, err := sim.Part[*Feature](n.Service).List(t.Context(), "")
+		keys, err := busiestOf(t, n.Service)
 		testenv.Must(t, err)
-		want := []KeyUsage{{"busy", 2, 2, 0}, {long[:maxValueBytes], 1, 0, 0}}
-		if len(all) != 1 || all[0].Limit != 2 || !slices.Equal(all[0].Keys, want) {
-			t.Errorf("got %+v, want keys %+v", all, want)
-		}
-		if _, err := sim.Part[*Feature](n.Service).List(t.Context(), "missing"); !errors.Is(err, host.ErrUnknownProcess) {
-			t.Errorf("an unknown process gives %v", err)
+		want := []KeyUsage{{Key: "busy", Hash: state.Hash("busy"), Running: 2, Waiting: 2}, {Key: long[:MaxLabelBytes], Hash: state.Hash(long), Running: 1}}
+		if !slices.Equal(keys, want) {
+			t.Errorf("got %+v, want %+v", keys, want)
 		}
 		f.finish(2)
 	})

@@ -1,11 +1,13 @@
 package concurrency
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/config"
+	"github.com/goconsumer/consumer/internal/feature/keylimit"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/state/keeper"
 	"github.com/goconsumer/consumer/internal/state/writer"
@@ -25,6 +27,7 @@ type limiter struct {
 	store         store
 	process, id   string
 	hasPriorities bool
+	source        *keylimit.Source
 	renewal       *keeper.Renewal
 	// changes writes the dirty keys, and reports the list of the busiest.
 	changes, reports *writer.Stream
@@ -34,6 +37,7 @@ type limiter struct {
 
 	// mu guards the fields below, those of each key and permit, and the Value of each ticket.
 	mu       sync.Mutex
+	values   *keylimit.Values // those that the keys have
 	keys     map[string]*key
 	dirty    []*key // the store's entry may differ from these
 	sequence int
@@ -45,6 +49,10 @@ type limiter struct {
 type key struct {
 	// value is the job type or meta value that selects the key. name is the key's name in the store.
 	value, name string
+
+	// own is the key's own value. isRepaced means that it has changed since the last update.
+	own       keylimit.Value
+	isRepaced bool
 
 	running, waiting int
 	ended            int // counts the runs that the store has not been told of
@@ -78,7 +86,7 @@ type request struct {
 func newLimiter(store store, process string, limit config.ConcurrencyLimit, w *writer.Writer) *limiter {
 	l := &limiter{
 		ConcurrencyLimit: limit, store: store, process: process, id: state.NewOwner(), created: time.Now(), cost: firstGuess,
-		calling: make(chan struct{}, 1), keys: map[string]*key{},
+		calling: make(chan struct{}, 1), keys: map[string]*key{}, values: new(keylimit.Values),
 	}
 	l.renewal = store.Renewal(state.RenewalInterval, l.renew)
 	l.changes = w.Stream(writer.Policy{Delay: flushDelay}, l.flush)
@@ -92,7 +100,7 @@ func keyName(process, value string) string { return state.Key("concurrency", pro
 func (l *limiter) keyLocked(value string) *key {
 	k := l.keys[value]
 	if k == nil {
-		k = &key{value: value, name: keyName(l.process, value)}
+		k = &key{value: value, name: keyName(l.process, value), own: (*l.values)[value]}
 		l.keys[value] = k
 		if len(l.keys) == 1 {
 			l.renewal.Start()
@@ -100,6 +108,22 @@ func (l *limiter) keyLocked(value string) *key {
 		}
 	}
 	return k
+}
+
+func (l *limiter) limitOf(k *key) int { return cmp.Or(k.own.Concurrency, l.Limit) }
+
+// followLocked gives the keys their latest values. Jobs that wait here ask for a permit again within maxPoll.
+func (l *limiter) followLocked() {
+	latest := l.source.Known()
+	if latest == l.values {
+		return
+	}
+	l.values = latest
+	for _, k := range l.keys {
+		own := (*latest)[k.value]
+		k.isRepaced = k.isRepaced || own != k.own
+		k.own = own
+	}
 }
 
 func (l *limiter) markLocked(k *key) {
@@ -140,7 +164,7 @@ func (l *limiter) inTurn(ctx context.Context, calls func() error) error {
 func (l *limiter) call(ctx context.Context, requests []*request, renewed []*key) error {
 	began := time.Now()
 	keys, updates, frees, sequence := l.beginCall(requests, renewed, began)
-	answers, err := l.store.sync(ctx, l.id, sequence, l.Limit, updates)
+	answers, err := l.store.sync(ctx, l.id, sequence, updates)
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -174,6 +198,9 @@ func (l *limiter) beginCall(requests []*request, renewed []*key, now time.Time) 
 	keys, updates, frees = make([]*key, 0, n), make([]update, 0, n), make([]int, 0, n)
 	add := func(k *key, want, postpone int) {
 		u := update{key: k.name, running: k.running, want: want, waiting: k.waiting - postpone, ended: k.ended, postpone: postpone, rank: k.rank}
+		u.limit = l.limitOf(k)
+		u.isRepaced = k.isRepaced
+		k.isRepaced = false
 		if !k.waitingSince.IsZero() {
 			u.waited = now.Sub(k.waitingSince)
 		}

@@ -33,17 +33,18 @@ func (n *node) callsDuring(d time.Duration) int64 {
 	return count.Load()
 }
 
+func busiestOf(t *testing.T, s *sim.Service) ([]KeyUsage, error) {
+	return sim.Part[*Feature](s).Busiest(t.Context(), s.Config().Process("play"), "")
+}
+
 func TestProcessWithoutALimitNeverUsesTheStore(t *testing.T) {
 	simulate(t, func(t *testing.T, f *fleet) {
 		n := f.start(1, "concurrency: 4")
 		f.push(4, "a", time.Minute)
 		f.wantStarted(time.Second, "a", 4)
-		all, err := sim.Part[*Feature](n.Service).List(t.Context(), "")
-		if len(all) > 0 || err != nil || f.storeCalls() > 0 {
-			t.Errorf("listed %v with the error %v, after %d calls", all, err, f.storeCalls())
-		}
-		if _, err := sim.Part[*Feature](n.Service).List(t.Context(), "play"); !errors.Is(err, errors.ErrUnsupported) {
-			t.Errorf("listing the process gives %v", err)
+		_, err := busiestOf(t, n.Service)
+		if !errors.Is(err, errors.ErrUnsupported) || f.storeCalls() > 0 {
+			t.Errorf("listing the process gives %v, after %d calls", err, f.storeCalls())
 		}
 	})
 }
@@ -52,7 +53,7 @@ func TestClientCannotListAStoreInTheMemoryOfAHost(t *testing.T) {
 	simulate(t, func(t *testing.T, f *fleet) {
 		f.start(1, byTenant(1))
 		client := f.OpenForTest(sim.Program{Role: host.RoleClient, Edit: func(cfg *config.Config) { cfg.State.Transport = "" }})
-		_, err := sim.Part[*Feature](client).List(t.Context(), "")
+		_, err := busiestOf(t, client)
 		if err == nil || !strings.Contains(err.Error(), "memory of the host") {
 			t.Errorf("got %v", err)
 		}
@@ -105,9 +106,9 @@ func TestHostThatStopsWaitingWithdrawsItsClaim(t *testing.T) {
 		f.push(1, "a", 0)
 		time.Sleep(time.Second)
 		second.Stop()
-		all, err := sim.Part[*Feature](first.Service).List(t.Context(), "")
+		all, err := busiestOf(t, first.Service)
 		testenv.Must(t, err)
-		if all[0].Keys[0] != (KeyUsage{Running: 1}) {
+		if all[0] != (KeyUsage{Hash: state.Hash(""), Running: 1}) {
 			t.Errorf("got %+v", all)
 		}
 	})

@@ -24,9 +24,9 @@ var (
 // scripts is the store on Redis.
 type scripts struct{ *state.Store }
 
-func (s scripts) sync(ctx context.Context, owner string, sequence, limit int, updates []update) ([]answer, error) {
+func (s scripts) sync(ctx context.Context, owner string, sequence int, updates []update) ([]answer, error) {
 	calls, args := make([]state.Call, len(updates)), make([]string, len(updates))
-	shared := []string{owner, strconv.Itoa(sequence), strconv.Itoa(limit), micros(state.LeaseTime)}
+	shared := []string{owner, strconv.Itoa(sequence), micros(state.LeaseTime)}
 	for i := range updates {
 		args[i] = updates[i].encode()
 		calls[i] = state.Call{Key: updates[i].key, Args: args[i : i+1], Shared: shared}
@@ -48,11 +48,14 @@ func (u *update) encode() string {
 	text := make([]byte, 0, 64)
 	for _, n := range [...]int64{
 		int64(u.running), int64(u.want), int64(u.waiting), int64(u.postpone), u.waited.Microseconds(), int64(u.ended), u.cost.Microseconds(),
-		int64(u.rank),
+		int64(u.rank), int64(u.limit),
 	} {
 		text = append(strconv.AppendInt(text, max(n, 0), 10), ' ')
 	}
-	return string(text[:len(text)-1])
+	if u.isRepaced {
+		text = append(text, '!')
+	}
+	return string(text)
 }
 
 func (s scripts) usage(ctx context.Context, keys []listedKey) ([]KeyUsage, error) {

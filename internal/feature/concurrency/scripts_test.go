@@ -21,7 +21,8 @@ func TestScripts(t *testing.T) {
 		call := func(owner string, sequence int, u update) answer {
 			t.Helper()
 			u.key, u.waiting = keyName("p", ""), u.want
-			answers, err := storeOn(store).sync(t.Context(), owner, sequence, 3, []update{u})
+			u.limit = 3
+			answers, err := storeOn(store).sync(t.Context(), owner, sequence, []update{u})
 			testenv.Must(t, err)
 			return answers[0]
 		}
@@ -45,7 +46,7 @@ func TestScripts(t *testing.T) {
 		if a := call("b", 3, update{running: 2, postpone: 4}); a.spaced != 4 || a.interval < 99*ms || a.delay < 180*ms {
 			t.Errorf("postponing gave %+v", a)
 		}
-		keys, err := readKeys(t.Context(), storeOn(store), "p", "")
+		keys, err := readKeys(t.Context(), storeOn(store), "p", "", "")
 		testenv.Must(t, err)
 		if len(keys) != 1 || keys[0].Running != 3 {
 			t.Errorf("read %+v", keys)

@@ -67,8 +67,8 @@ func (e ownerEntry) permitsBefore(asker ownerEntry, now float64) int {
 
 // sender is the owner that makes a call.
 type sender struct {
-	owner           string
-	sequence, limit int
+	owner    string
+	sequence int
 }
 
 // apply replaces an owner's entry. A call that timed out can arrive after a later one, so it changes
@@ -89,9 +89,12 @@ func (s *semaphore) apply(from sender, u update, now float64) (_ answer, applied
 		}
 	}
 	s.entries = others
+	if u.isRepaced {
+		s.nextReturn = 0
+	}
 	taken := s.usage(now)
 
-	granted := max(min(u.want, from.limit-taken.Running-u.running-ahead), 0)
+	granted := max(min(u.want, u.limit-taken.Running-u.running-ahead), 0)
 	own.Running = u.running + granted
 	own.Waiting = u.waiting - granted
 	if granted > 0 {
@@ -104,7 +107,7 @@ func (s *semaphore) apply(from sender, u update, now float64) (_ answer, applied
 	}
 	s.enter(own, now)
 
-	a := s.postpone(u, from.limit, now)
+	a := s.postpone(u, now)
 	a.granted = granted
 	a.running = taken.Running + own.Running
 	a.backlog = taken.Waiting + own.Waiting + s.postponed(now)
@@ -146,7 +149,7 @@ func (s *semaphore) countRefusal(now float64) {
 }
 
 // postpone estimates the cost of a job, and gives return times to the jobs that ask for one.
-func (s *semaphore) postpone(u update, limit int, now float64) answer {
+func (s *semaphore) postpone(u update, now float64) answer {
 	estimate, horizon := s.cost, max(now-s.fullSince, minHorizon)
 	if s.cost == 0 || now-s.freedAt > 2*s.cost {
 		estimate, horizon = max(now-s.freedAt, 0), max(now-s.freedAt, guessHorizon)
@@ -159,7 +162,7 @@ func (s *semaphore) postpone(u update, limit int, now float64) answer {
 	}
 	// Postponed jobs return a fifth faster than they can run: one that is early is postponed again,
 	// while one that is late leaves a permit unused.
-	pace := max(estimate/float64(limit)/1.2, 1)
+	pace := max(estimate/float64(u.limit)/1.2, 1)
 	if s.nextReturn > now && pace < s.returnInterval/2 {
 		s.nextReturn = now + (s.nextReturn-now)*pace/s.returnInterval
 	}

@@ -79,12 +79,16 @@ func (all *requests) of(k *key) *request {
 }
 
 func (l *limiter) admit(ctx context.Context, tickets []*core.Ticket) error {
+	err := l.source.Refresh(ctx)
+	if err != nil {
+		return err
+	}
 	if len(tickets) == 0 {
 		return l.store.Probe(ctx)
 	}
 	asks := l.enqueue(tickets)
 	if len(asks) > 0 {
-		err := l.store.Grant(func() error { return l.sync(ctx, asks) })
+		err = l.store.Grant(func() error { return l.sync(ctx, asks) })
 		if err != nil {
 			l.release(ctx, tickets)
 			return err
@@ -95,7 +99,7 @@ func (l *limiter) admit(ctx context.Context, tickets []*core.Ticket) error {
 	for _, ticket := range tickets {
 		if p := ticket.Value.(*permit); !p.held {
 			cost := max(p.key.last.cost, time.Microsecond)
-			keep := min(float64(l.Limit)*float64(min(cost, maxLead)+brokerLag)/float64(cost), 1e6)
+			keep := min(float64(l.limitOf(p.key))*float64(min(cost, maxLead)+brokerLag)/float64(cost), 1e6)
 			ticket.Wait(core.Wait{
 				Reason: Reason, Key: l.waitKey(p.key), Label: p.key.value, By: l.By, Retry: time.Until(p.key.retryAt), Keep: int(keep) + 1,
 			})
@@ -111,6 +115,7 @@ func (l *limiter) enqueue(tickets []*core.Ticket) []*request {
 	now, permits := time.Now(), make([]permit, len(tickets))
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.followLocked()
 	for i, ticket := range tickets {
 		p, known := ticket.Value.(*permit)
 		if !known {
@@ -247,7 +252,7 @@ func (l *limiter) recheck(_ context.Context, tickets []*core.Ticket) (err error)
 			continue
 		}
 		k := p.key
-		if time.Since(k.renewedAt) > 2*state.RenewalInterval || (k.last.running > l.Limit && time.Since(k.lapsedAt) < state.LeaseTime) {
+		if time.Since(k.renewedAt) > 2*state.RenewalInterval || (k.last.running > l.limitOf(k) && time.Since(k.lapsedAt) < state.LeaseTime) {
 			l.markLocked(k)
 			err = errLapsed
 		}

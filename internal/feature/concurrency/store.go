@@ -11,7 +11,7 @@ import (
 // store keeps an entry for each key and owner, and a list of the busiest keys of each process. An owner is a limiter.
 type store interface {
 	// sync replaces the entries of an owner, each atomically. Its sequence numbers must increase.
-	sync(ctx context.Context, owner string, sequence, limit int, updates []update) ([]answer, error)
+	sync(ctx context.Context, owner string, sequence int, updates []update) ([]answer, error)
 	usage(ctx context.Context, keys []listedKey) ([]KeyUsage, error)
 	// offerBusiest adds keys to the list for listedFor. It keeps the maxListed with the highest load.
 	offerBusiest(ctx context.Context, process string, keys []listedKey) error
@@ -38,6 +38,7 @@ type listedKey struct {
 // update is what an owner tells the store about one key.
 type update struct {
 	key      string
+	limit    int           // the permits of all owners together
 	running  int           // the permits that the owner has
 	want     int           // the further permits that it asks for
 	waiting  int           // the jobs without a permit, including those in want
@@ -46,6 +47,8 @@ type update struct {
 	cost     time.Duration // the average time of those runs, or a guess if there were none
 	postpone int           // the jobs that need a return time
 	rank     int           // the jobmeta.Rank of its most urgent waiting job, or 0 without priorities
+	// isRepaced frees the return times that were given out. After a change of the key's limit, their jobs may be recalled.
+	isRepaced bool
 }
 
 // answer is the store's reply to an update.

@@ -41,7 +41,7 @@ var (
 // tables is the store on PostgreSQL or in memory.
 type tables struct{ *state.Store }
 
-func (s tables) sync(ctx context.Context, owner string, sequence, limit int, updates []update) ([]answer, error) {
+func (s tables) sync(ctx context.Context, owner string, sequence int, updates []update) ([]answer, error) {
 	if len(updates) == 0 {
 		return nil, nil
 	}
@@ -54,7 +54,7 @@ func (s tables) sync(ctx context.Context, owner string, sequence, limit int, upd
 		answers := make([]answer, len(updates))
 		for i, u := range updates {
 			sem := readSemaphore(tx, u.key)
-			a, applied := sem.apply(sender{owner: owner, sequence: sequence, limit: limit}, u, microsAt(tx.Now()))
+			a, applied := sem.apply(sender{owner: owner, sequence: sequence}, u, microsAt(tx.Now()))
 			if applied {
 				writeSemaphore(tx, u.key, sem)
 			}

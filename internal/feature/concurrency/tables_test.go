@@ -34,17 +34,18 @@ func TestTablesAnswerLikeScripts(t *testing.T) {
 				return "busiest", listed, errors.Join(err, readErr)
 			case 2:
 				// An owner that leaves reads no answer, and the script saves itself the work.
-				_, err := s.sync(t.Context(), teststate.Pick(r, "x", "y", "z"), sequence, 4, []update{{key: key}})
+				_, err := s.sync(t.Context(), teststate.Pick(r, "x", "y", "z"), sequence, []update{{key: key, limit: 4}})
 				return "leave", nil, err
 			}
 			u := update{
 				key: key, running: r.IntN(3), want: r.IntN(3), waited: time.Duration(r.IntN(3)) * 400 * time.Millisecond,
 				ended: teststate.Pick(r, 0, 0, 1, 20), cost: teststate.Pick(r, 0, time.Millisecond, time.Second, time.Minute),
 				postpone: teststate.Pick(r, 0, 0, 3, 500), rank: teststate.Pick(r, 0, 1, 4, 4, 5),
+				limit: teststate.Pick(r, 4, 4, 4, 1, 50), isRepaced: r.IntN(10) == 0,
 			}
 			u.waiting = max(u.want+r.IntN(2), 1-u.running)
 			owner, number := teststate.Pick(r, "x", "y", "z"), sequence-teststate.Pick(r, 0, 0, 0, 8)
-			answers, err := s.sync(t.Context(), owner, number, 4, []update{u})
+			answers, err := s.sync(t.Context(), owner, number, []update{u})
 			return fmt.Sprintf("%s %d %+v", owner, number, u), answers, err
 		}
 	})

@@ -190,6 +190,9 @@ func (a *agent) synchronize(ctx context.Context) error {
 }
 
 func (a *agent) apply(next instructions) {
+	if next.revision != a.known.revision {
+		a.feature.Runner.Host().Instructed()
+	}
 	before := a.known.overrides
 	a.known = next
 	if maps.Equal(before, next.overrides) {

@@ -62,6 +62,15 @@ func (f *Feature) writeSetting(ctx context.Context, process, setting string, val
 	return store.writeSetting(ctx, setting, process, value)
 }
 
+// Announce makes all hosts call Attachment.Instructed at their next poll.
+func (f *Feature) Announce(ctx context.Context) error {
+	store, _, err := f.openStore()
+	if err != nil {
+		return err
+	}
+	return store.writeSetting(ctx, settingAnnounced, "", 1)
+}
+
 // expectation is what a change waits for.
 type expectation struct {
 	isMet   func(Override) bool

@@ -27,6 +27,8 @@ const (
 
 	settingPaused      = "paused"
 	settingConcurrency = "concurrency"
+	// settingAnnounced is written only to advance the revision. It belongs to no process.
+	settingAnnounced = "announced"
 
 	maxSettings = 1000
 	// Hosts write back the settings that the store has lost, and the higher revision wins. So that

@@ -60,11 +60,7 @@ const (
 
 // Read builds the View of a service that has the config from StoreConfig. The newest manifest of a queue applies.
 func (f *Feature) Read(ctx context.Context) (*View, error) {
-	store, err := f.Stores.State()
-	if err != nil {
-		return nil, err
-	}
-	stored, err := state.ReadReports[manifest](ctx, store.Quiet(), topic)
+	stored, err := f.newestFirst(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -72,7 +68,6 @@ func (f *Feature) Read(ctx context.Context) (*View, error) {
 		return nil, core.Setupf("no worker from consumer.NewWorker has stored its queues there: start one, or check the URL's database and schema; " +
 			"for a service with a config file, WithoutFleet or a prefix in WithState, use --config")
 	}
-	slices.SortFunc(stored, func(a, b state.Report[manifest]) int { return cmp.Compare(a.Age, b.Age) })
 	v := &View{Config: &config.Config{Transports: slices.Clone(f.Config().Transports), State: f.Config().State}}
 	tracked := slices.IndexFunc(stored, func(r state.Report[manifest]) bool { return r.Value.Tracking != nil })
 	if tracked >= 0 {
@@ -81,6 +76,29 @@ func (f *Feature) Read(ctx context.Context) (*View, error) {
 	err = v.addAll(f, stored)
 	slices.SortFunc(v.Config.Processes, func(a, b *config.Process) int { return strings.Compare(a.Name, b.Name) })
 	return v, err
+}
+
+func (f *Feature) newestFirst(ctx context.Context) ([]state.Report[manifest], error) {
+	store, err := f.Stores.State()
+	if err != nil {
+		return nil, err
+	}
+	stored, err := state.ReadReports[manifest](ctx, store.Quiet(), topic)
+	slices.SortFunc(stored, func(a, b state.Report[manifest]) int { return cmp.Compare(a.Age, b.Age) })
+	return stored, err
+}
+
+// Process returns the settings of a queue from its newest manifest, or nil.
+func (f *Feature) Process(ctx context.Context, name string) (*config.Process, error) {
+	stored, err := f.newestFirst(ctx)
+	for _, report := range stored {
+		for _, q := range report.Value.Queues {
+			if q.Process.Name == name {
+				return &q.Process, nil
+			}
+		}
+	}
+	return nil, err
 }
 
 // addAll expects the newest manifest first.

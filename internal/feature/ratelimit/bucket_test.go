@@ -14,8 +14,8 @@ func TestBucketGrantsRefundsAndSpreads(t *testing.T) {
 		l := newLimiter(storeOn(store), "p", config.RateLimit{Limit: 12, Per: time.Hour, Burst: 3})
 		step := func(op string, jobs int, receipt string, granted int, intervals time.Duration) string {
 			t.Helper()
-			r := &request{op: op, key: "k", receipt: receipt, jobs: make([]int, jobs)}
-			if err := l.run(t.Context(), []*request{r}); err != nil || r.granted != granted || r.wait.Round(l.interval) != intervals*l.interval {
+			r := &request{op: op, key: "k", pace: l.standard.pace, receipt: receipt, jobs: make([]int, jobs)}
+			if err := l.store.apply(t.Context(), []*request{r}); err != nil || r.granted != granted || r.wait.Round(l.standard.interval) != intervals*l.standard.interval {
 				t.Fatalf("%s: granted %d, wait %s, error %v", op, r.granted, r.wait, err)
 			}
 			return r.receipt
@@ -36,10 +36,12 @@ func TestBucketGrantsRefundsAndSpreads(t *testing.T) {
 
 func TestReturnTimesEndAtTheHorizon(t *testing.T) {
 	teststate.Each(t, func(t *testing.T, store *state.Store) {
-		l := &limiter{store: storeOn(store), pace: pace{interval: 2 * time.Minute}}
-		propose := func() *request { return &request{op: opPropose, key: "k", jobs: make([]int, 100)} }
+		l := &limiter{store: storeOn(store), standard: setting{pace: pace{interval: 2 * time.Minute}}}
+		propose := func() *request {
+			return &request{op: opPropose, key: "k", pace: l.standard.pace, jobs: make([]int, 100)}
+		}
 		first, second := propose(), propose()
-		if err := l.run(t.Context(), []*request{{op: opTake, key: "k", jobs: []int{0}}, first, second}); err != nil {
+		if err := l.store.apply(t.Context(), []*request{{op: opTake, key: "k", pace: l.standard.pace, jobs: []int{0}}, first, second}); err != nil {
 			t.Fatal(err)
 		}
 		if gap := (second.wait - first.wait).Round(time.Minute); first.granted != 7 || second.granted != 0 || gap != 14*time.Minute {
@@ -53,8 +55,8 @@ func TestFixedWindowGrantsItsLimitAtOnceAndNoMore(t *testing.T) {
 		l := newLimiter(storeOn(store), "p", config.RateLimit{Limit: 100, Per: time.Hour, FixedWindow: true})
 		step := func(op string, jobs int, receipt string, granted int, wait time.Duration) string {
 			t.Helper()
-			r := &request{op: op, key: "k", receipt: receipt, jobs: make([]int, jobs)}
-			err := l.run(t.Context(), []*request{r})
+			r := &request{op: op, key: "k", pace: l.standard.pace, receipt: receipt, jobs: make([]int, jobs)}
+			err := l.store.apply(t.Context(), []*request{r})
 			if err != nil || r.granted != granted || r.wait.Round(time.Minute) != wait {
 				t.Fatalf("%s: granted %d, wait %s, error %v", op, r.granted, r.wait, err)
 			}
@@ -77,8 +79,8 @@ func TestATokenIsKeptForTheMostUrgentJobThatWasRefused(t *testing.T) {
 				l := newLimiter(storeOn(store), "p", limit)
 				step := func(op, ranks, receipt string, granted int) string {
 					t.Helper()
-					r := &request{op: op, key: "k", receipt: receipt, ranks: ranks, jobs: make([]int, max(len(ranks), 1))}
-					err := l.run(t.Context(), []*request{r})
+					r := &request{op: op, key: "k", pace: l.standard.pace, receipt: receipt, ranks: ranks, jobs: make([]int, max(len(ranks), 1))}
+					err := l.store.apply(t.Context(), []*request{r})
 					if err != nil || r.granted != granted {
 						t.Fatalf("%s %s: granted %d, error %v", op, ranks, r.granted, err)
 					}

@@ -8,11 +8,13 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/feature/keylimit"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/jobmeta"
 	"github.com/goconsumer/consumer/internal/state"
@@ -32,6 +34,9 @@ type Deps struct {
 	Stores interface {
 		WithState(func(*state.Store) core.Extension) core.Extension
 	}
+	KeyLimits interface {
+		SourceOf(*config.Process) *keylimit.Source
+	}
 }
 
 // Attachment implements the rate_limit section of a process. List it after the other features
@@ -44,17 +49,31 @@ func Attachment(deps Deps) host.Attachment {
 		return deps.Stores.WithState(func(store *state.Store) core.Extension {
 			l := newLimiter(storeOn(store), p.Name, p.RateLimit)
 			l.hasPriorities = p.Priority == core.PriorityLevels
-			return core.Extension{Stage: &core.Stage{By: l.by, Admit: l.admit, Release: l.release, Postpone: l.postpone, Complete: l.complete}}
+			if l.By != "" {
+				l.source = deps.KeyLimits.SourceOf(p)
+			}
+			return core.Extension{Stage: &core.Stage{
+				By: l.By, Attach: func(wake func(string)) { l.wake = wake },
+				Admit: l.admit, Release: l.release, Postpone: l.postpone, Complete: l.complete,
+			}}
 		})
 	}}
 }
 
 // limiter is the rate limit of one process. A ticket's value is a grant or a refusal.
 type limiter struct {
-	pace
+	config.RateLimit
+	standard      setting
 	store         store
-	scope, by     string
+	process       string
 	hasPriorities bool
+	source        *keylimit.Source
+	wake          func(key string) // wakes the jobs that wait in the engine
+
+	mu     sync.Mutex
+	values *keylimit.Values // the latest that follow has seen; nil before that
+	// repaced has the keys whose value has changed since they last had a job postponed. Their earlier jobs may have been recalled.
+	repaced map[string]bool
 }
 
 type (
@@ -63,11 +82,20 @@ type (
 )
 
 func newLimiter(store store, process string, limit config.RateLimit) *limiter {
+	return &limiter{RateLimit: limit, standard: settingOf(process, limit), store: store, process: process, repaced: map[string]bool{}}
+}
+
+// setting is the pace of some buckets, and the scope of their names.
+type setting struct {
+	pace
+	scope string
+}
+
+func settingOf(process string, limit config.RateLimit) setting {
 	if limit.FixedWindow {
-		scope := fmt.Sprintf("%s:window:%d", process, limit.Per)
-		return &limiter{pace: pace{interval: limit.Per, perWindow: limit.Limit}, store: store, scope: scope}
+		return setting{pace: pace{interval: limit.Per, perWindow: limit.Limit}, scope: fmt.Sprintf("%s:window:%d", process, limit.Per)}
 	}
-	interval := limit.Per / time.Duration(limit.Limit)
+	interval := limit.Interval()
 	// The slack makes up for timers that fire late. With by, it also makes up for brokers that return postponed jobs late.
 	slack := 2 * maxJitter
 	if limit.By != "" {
@@ -75,23 +103,40 @@ func newLimiter(store store, process string, limit config.RateLimit) *limiter {
 	}
 	tolerance := time.Duration(max(limit.Burst-1, 0))*interval + slack
 	// With the interval in the key, a new limit does not wait for start times of the old one.
-	scope := fmt.Sprintf("%s:%d", process, interval)
-	return &limiter{pace: pace{interval: interval, tolerance: tolerance}, store: store, scope: scope, by: limit.By}
+	return setting{pace: pace{interval: interval, tolerance: tolerance}, scope: fmt.Sprintf("%s:%d", process, interval)}
 }
 
-func (l *limiter) run(ctx context.Context, requests []*request) error {
-	return l.store.apply(ctx, l.pace, requests)
+// follow wakes the jobs of the keys whose value has changed.
+func (l *limiter) follow() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	latest := l.source.Known()
+	if l.values != nil && l.values != latest {
+		for _, key := range l.values.Changed(*latest) {
+			l.repaced[key] = true
+			l.wake(waitKey(key))
+		}
+	}
+	l.values = latest
 }
+
+// waitKey is not empty for the jobs that lack a key, because other jobs can pass them.
+func waitKey(key string) string { return "=" + key }
 
 // perBucket returns one request for each bucket of a batch.
 func (l *limiter) perBucket(op string, tickets []*core.Ticket) (requests []*request) {
-	byBucket := map[string]*request{}
+	values := *l.source.Known()
+	byKey := map[string]*request{}
 	for i, ticket := range tickets {
-		bucket := ticket.Job().KeyBy(l.by)
-		r := byBucket[bucket]
+		key := ticket.Job().KeyBy(l.By)
+		r := byKey[key]
 		if r == nil {
-			r = &request{op: op, key: state.Key("rate", l.scope, bucket)}
-			byBucket[bucket], requests = r, append(requests, r)
+			s := l.standard
+			if own := values[key]; own.Rate > 0 {
+				s = settingOf(l.process, own.ApplyToRate(l.RateLimit))
+			}
+			r = &request{op: op, key: state.Key("rate", s.scope, key), pace: s.pace, label: key}
+			byKey[key], requests = r, append(requests, r)
 		}
 		r.jobs = append(r.jobs, i)
 	}
@@ -99,6 +144,11 @@ func (l *limiter) perBucket(op string, tickets []*core.Ticket) (requests []*requ
 }
 
 func (l *limiter) admit(ctx context.Context, tickets []*core.Ticket) error {
+	err := l.source.Refresh(ctx)
+	if err != nil {
+		return err
+	}
+	l.follow()
 	if len(tickets) == 0 {
 		return l.store.Probe(ctx)
 	}
@@ -106,20 +156,20 @@ func (l *limiter) admit(ctx context.Context, tickets []*core.Ticket) error {
 	if l.hasPriorities {
 		rankJobs(requests, tickets)
 	}
-	if err := l.run(ctx, requests); err != nil {
+	err = l.store.apply(ctx, requests)
+	if err != nil {
 		return err
 	}
 	for _, r := range requests {
-		wait := core.Wait{Reason: Reason, By: l.by, Retry: r.wait + rand.N(maxJitter), Requeue: l.perWindow > 0}
-		if l.by != "" {
-			wait.Key = r.key
+		wait := core.Wait{Reason: Reason, Label: r.label, By: l.By, Retry: r.wait + rand.N(maxJitter), Requeue: l.FixedWindow}
+		if l.By != "" {
+			wait.Key = waitKey(r.label)
 		}
 		for n, i := range r.jobs {
 			if n < r.granted {
 				tickets[i].Value = grant{r}
 			} else {
 				tickets[i].Value = refusal{r}
-				wait.Label = tickets[i].Job().KeyBy(l.by)
 				tickets[i].Wait(wait)
 			}
 		}
@@ -154,30 +204,44 @@ func (l *limiter) postpone(ctx context.Context, tickets []*core.Ticket) []time.D
 			r.jobs = r.jobs[1:]
 		}
 	}
-	if l.run(ctx, requests) != nil {
+	if l.store.apply(ctx, l.resetsBefore(requests)) != nil || l.store.apply(ctx, requests) != nil {
 		return nil
 	}
 	for _, r := range requests {
 		for n, i := range r.jobs { // jobs beyond the horizon return for the first free token
-			delays[i] = r.wait + time.Duration(min(n, r.granted))*l.interval
+			delays[i] = r.wait + time.Duration(min(n, r.granted))*r.interval
 		}
 	}
 	return delays
 }
 
+// resetsBefore frees the return times of recalled jobs, behind which the next ones would otherwise queue.
+func (l *limiter) resetsBefore(proposals []*request) (resets []*request) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, r := range proposals {
+		if l.repaced[r.label] {
+			delete(l.repaced, r.label)
+			resets = append(resets, &request{op: opReset, key: r.key, pace: r.pace})
+		}
+	}
+	return resets
+}
+
 // release refunds unused tokens. After an error they stay unused.
 func (l *limiter) release(ctx context.Context, tickets []*core.Ticket) {
+	l.follow() // While an earlier stage refuses every job, admit is not called.
 	refunds := map[grant]*request{}
 	for i, ticket := range tickets {
 		if g, ok := ticket.Value.(grant); ok {
 			ticket.Value = nil
 			if refunds[g] == nil {
-				refunds[g] = &request{op: opRefund, key: g.key, receipt: g.receipt}
+				refunds[g] = &request{op: opRefund, key: g.key, pace: g.pace, receipt: g.receipt}
 			}
 			refunds[g].jobs = append(refunds[g].jobs, i)
 		}
 	}
-	_ = l.run(ctx, slices.Collect(maps.Values(refunds)))
+	_ = l.store.apply(ctx, slices.Collect(maps.Values(refunds)))
 }
 
 func (l *limiter) complete(ctx context.Context, tickets []*core.Ticket) {
@@ -194,5 +258,5 @@ func (l *limiter) complete(ctx context.Context, tickets []*core.Ticket) {
 	}
 	l.release(ctx, unstarted)
 	// The postponed jobs behind them may be cancelled too, so new jobs must not queue behind those.
-	_ = l.run(ctx, l.perBucket(opReset, cancelled))
+	_ = l.store.apply(ctx, l.perBucket(opReset, cancelled))
 }

@@ -21,16 +21,15 @@ var (
 // scripts is the store on Redis.
 type scripts struct{ *state.Store }
 
-func (s scripts) apply(ctx context.Context, p pace, requests []*request) error {
+func (s scripts) apply(ctx context.Context, requests []*request) error {
 	calls := make([]state.Call, len(requests))
-	interval, tolerance, limit := micros(p.interval), micros(p.tolerance), micros(horizon)
-	script := bucketScript
-	if p.perWindow > 0 {
-		script = windowScript
-		limit = strconv.Itoa(p.perWindow)
-	}
+	script, limit := bucketScript, micros(horizon)
 	for i, r := range requests {
-		args := []string{r.op, strconv.Itoa(len(r.jobs)), interval, tolerance, limit, r.receipt, state.NewOwner(), r.ranks}
+		if r.perWindow > 0 {
+			script = windowScript
+			limit = strconv.Itoa(r.perWindow)
+		}
+		args := []string{r.op, strconv.Itoa(len(r.jobs)), micros(r.interval), micros(r.tolerance), limit, r.receipt, state.NewOwner(), r.ranks}
 		calls[i] = state.Call{Key: r.key, Args: args}
 	}
 	replies, err := s.Run(ctx, script, calls...)

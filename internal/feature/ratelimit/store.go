@@ -10,8 +10,8 @@ import (
 // store keeps the buckets. Tokens are granted only for now and a proposal reserves nothing, so a job
 // that never starts cannot use up the rate.
 type store interface {
-	// apply carries out each request atomically, and fills in its reply.
-	apply(ctx context.Context, p pace, requests []*request) error
+	// apply carries out each request atomically, and fills in its reply. All have a fixed window, or none.
+	apply(ctx context.Context, requests []*request) error
 	Probe(ctx context.Context) error
 }
 
@@ -43,8 +43,10 @@ const horizon = 15 * time.Minute
 
 // request is one operation on a bucket, with its reply.
 type request struct {
+	pace
 	op, key, receipt string
-	jobs             []int // positions in the batch
+	label            string // the key as the jobs have it
+	jobs             []int  // positions in the batch
 	// ranks has a digit for each job of a take, in ascending order. It is empty for a process without priorities.
 	ranks string
 

@@ -26,11 +26,11 @@ var buckets = table.New[bucket]("consumer_rate_limits")
 // tables is the store on PostgreSQL or in memory.
 type tables struct{ *state.Store }
 
-func (s tables) apply(ctx context.Context, p pace, requests []*request) error {
+func (s tables) apply(ctx context.Context, requests []*request) error {
 	if len(requests) == 0 {
 		return nil
 	}
-	requests, err := s.takeAvailable(ctx, p, requests)
+	requests, err := s.takeAvailable(ctx, requests)
 	if err != nil || len(requests) == 0 {
 		return err
 	}
@@ -48,7 +48,7 @@ func (s tables) apply(ctx context.Context, p pace, requests []*request) error {
 		}
 		replies := make([]request, len(requests))
 		for i, r := range requests {
-			replies[i] = applyToRows(tx, *r, p)
+			replies[i] = applyToRows(tx, *r)
 		}
 		return replies
 	})
@@ -59,7 +59,7 @@ func (s tables) apply(ctx context.Context, p pace, requests []*request) error {
 }
 
 // applyToRows returns the request with its reply. The lock on the bucket covers its claims.
-func applyToRows(tx *table.Tx, r request, p pace) request {
+func applyToRows(tx *table.Tx, r request) request {
 	now := float64(tx.Now().UnixMicro())
 	claimsKey := r.key + claimsSuffix
 	var before claims
@@ -67,13 +67,13 @@ func applyToRows(tx *table.Tx, r request, p pace) request {
 		before = claimsIn(buckets.Get(tx, bucket{Key: claimsKey}))
 	}
 	b, _ := buckets.Get(tx, bucket{Key: r.key})
-	reply := b.apply(r, before.countEligible(r.ranks, len(r.jobs)), p, now)
+	reply := b.apply(r, before.countEligible(r.ranks, len(r.jobs)), now)
 	buckets.Put(tx, b)
 	if r.ranks == "" {
 		return reply
 	}
 	after := before
-	reply.wait = after.update(reply, p.interval, now)
+	reply.wait = after.update(reply, r.interval, now)
 	if after.ranks != "" {
 		buckets.Put(tx, after.row(claimsKey))
 	} else if before.ranks != "" {
@@ -83,11 +83,11 @@ func applyToRows(tx *table.Tx, r request, p pace) request {
 }
 
 // apply carries out a request for some of its jobs.
-func (b *bucket) apply(r request, jobs int, p pace, now float64) request {
-	if p.perWindow > 0 {
-		return b.applyWindow(r, jobs, p, now)
+func (b *bucket) apply(r request, jobs int, now float64) request {
+	if r.perWindow > 0 {
+		return b.applyWindow(r, jobs, now)
 	}
-	count, interval, tolerance := float64(jobs), inMicros(p.interval), inMicros(p.tolerance)
+	count, interval, tolerance := float64(jobs), inMicros(r.interval), inMicros(r.tolerance)
 	if b.NextStart < now || r.op == opReset {
 		b.NextReturn = 0
 	}
@@ -115,23 +115,23 @@ func (b *bucket) apply(r request, jobs int, p pace, now float64) request {
 
 // applyWindow is apply for a fixed window. Its row has the window's end in NextStart, and the number of
 // granted tokens in NextReturn.
-func (b *bucket) applyWindow(r request, jobs int, p pace, now float64) request {
+func (b *bucket) applyWindow(r request, jobs int, now float64) request {
 	used := int(b.NextReturn)
 	if r.op == opRefund && r.receipt == b.receipt() {
 		used -= jobs
 	}
 	if b.NextStart <= now || used <= 0 {
-		b.NextStart = now + inMicros(p.interval)
+		b.NextStart = now + inMicros(r.interval)
 		used = 0
 	}
 	granted := 0
 	if r.op == opTake {
-		granted = max(min(jobs, p.perWindow-used), 0)
+		granted = max(min(jobs, r.perWindow-used), 0)
 	}
 	used += granted
 	b.NextReturn = float64(used)
 	b.ExpiresAt = time.UnixMicro(int64(b.NextStart)).Add(time.Second)
-	if used < p.perWindow {
+	if used < r.perWindow {
 		return b.reply(r, granted, 0)
 	}
 	return b.reply(r, granted, b.NextStart-now)

@@ -16,34 +16,37 @@ var takeAll string
 
 // takeAvailable serves the requests whose buckets have all the tokens that they ask for, and returns the others.
 // On PostgreSQL that is one round trip, so a key that all hosts share is never locked while one of them thinks.
-func (s tables) takeAvailable(ctx context.Context, p pace, requests []*request) (others []*request, err error) {
-	if !s.HasSQL() || p.perWindow > 0 {
+func (s tables) takeAvailable(ctx context.Context, requests []*request) (others []*request, err error) {
+	if !s.HasSQL() || requests[0].perWindow > 0 {
 		return requests, nil
 	}
 	byKey := make(map[string]*request, len(requests))
-	burst := int(p.tolerance/p.interval) + 1
 	for _, r := range requests {
 		key := pgsql.Text(r.key)
+		burst := int(r.tolerance/r.interval) + 1
 		if r.op != opTake || len(r.jobs) > burst || byKey[key] != nil {
 			return requests, nil
 		}
 		byKey[key] = r
 	}
 	keys := slices.Sorted(maps.Keys(byKey))
-	tokens := make([]float64, len(keys))
-	for i, key := range keys {
-		tokens[i] = float64(len(byKey[key].jobs))
+	var tokens, intervals, tolerances []float64
+	for _, key := range keys {
+		r := byKey[key]
+		tokens = append(tokens, float64(len(r.jobs)))
+		intervals = append(intervals, inMicros(r.interval))
+		tolerances = append(tolerances, inMicros(r.tolerance))
 	}
 	served, err := state.Query(ctx, s.Store, func(tx *table.Tx) map[*request]request {
 		served := map[*request]request{}
-		take := pgsql.Exec(takeAll, keys, tokens, inMicros(p.interval), inMicros(p.tolerance))
+		take := pgsql.Exec(takeAll, keys, tokens, intervals, tolerances)
 		take.Each = func(row pgsql.Row) error {
 			var b bucket
 			var now float64
 			err := row.Scan(&b.Key, &b.NextStart, &now)
 			if err == nil {
 				r := byKey[b.Key]
-				served[r] = b.reply(*r, len(r.jobs), max(b.NextStart-inMicros(p.tolerance), now)-now)
+				served[r] = b.reply(*r, len(r.jobs), max(b.NextStart-inMicros(r.tolerance), now)-now)
 			}
 			return err
 		}

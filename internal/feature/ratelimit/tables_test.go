@@ -23,7 +23,7 @@ func TestTablesAnswerLikeScripts(t *testing.T) {
 		return func(r *rand.Rand) (string, any, error) {
 			key := teststate.Pick(r, "slow", "burst", "fast", "window")
 			q := &request{
-				op: teststate.Pick(r, opTake, opTake, opRefund, opPropose, opPropose, opReset), key: key,
+				op: teststate.Pick(r, opTake, opTake, opRefund, opPropose, opPropose, opReset), key: key, pace: paces[key],
 				receipt: teststate.Pick(r, receipts[key], receipts[key], "1.00"), jobs: make([]int, 1+r.IntN(teststate.Pick(r, 2, 9))),
 			}
 			if q.op == opTake && r.IntN(4) > 0 {
@@ -35,7 +35,7 @@ func TestTablesAnswerLikeScripts(t *testing.T) {
 				q.ranks = string(ranks)
 			}
 			call := fmt.Sprintf("%+v", *q)
-			err := storeOn(shared).apply(t.Context(), paces[key], []*request{q})
+			err := storeOn(shared).apply(t.Context(), []*request{q})
 			receipts[key] = q.receipt
 			return call, *q, err
 		}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
@@ -53,8 +54,7 @@ func (f *Feature) clearLimitDelays(_ context.Context, change *host.Change) error
 	if err != nil {
 		return err
 	}
-	// A library can delay a job without rewriting its envelope. Such a job only looks postponed.
-	if !source.HoldsJobs() || source.Library != "" {
+	if !tellsPostponedJobs(source) {
 		return nil
 	}
 	for _, job := range change.Jobs {
@@ -65,6 +65,10 @@ func (f *Feature) clearLimitDelays(_ context.Context, change *host.Change) error
 	}
 	return nil
 }
+
+// tellsPostponedJobs is false if a process has no such jobs, or a library. That can delay a job without rewriting its
+// envelope, and such a job only looks postponed.
+func tellsPostponedJobs(p *config.Process) bool { return p.HoldsJobs() && p.Library == "" }
 
 // hasReliableDueTime reports whether a job's producer writes meta.dueAt whenever it delays a job. Other producers delay
 // a job only at the broker. That job looks postponed, but must not run early.

@@ -18,6 +18,9 @@ import (
 // Deps are the parts of a program that the feature uses.
 type Deps struct {
 	*host.Settings
+	Connections interface {
+		CurrentDriver(name string) (core.Driver, error)
+	}
 	Stores interface {
 		FleetStore() (store *state.Store, shared bool, err error)
 		Writer() *writer.Writer

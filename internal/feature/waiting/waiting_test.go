@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 	"github.com/goconsumer/consumer/internal/feature/addresses"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
+	"github.com/goconsumer/consumer/internal/feature/keylimit"
 	"github.com/goconsumer/consumer/internal/feature/ratelimit"
 	"github.com/goconsumer/consumer/internal/feature/reconcile"
 	trackingfeature "github.com/goconsumer/consumer/internal/feature/tracking"
@@ -44,7 +45,7 @@ func simulate(t *testing.T, test func(*testing.T, *lab)) {
 			sim.Run(t, func(t *testing.T, w *sim.World) {
 				sim.SkipToPresent()
 				l := &lab{World: w, t: t, broker: w.AddBroker("broker", drivertest.Republishing()), registry: core.NewRegistry(), began: time.Now()}
-				w.Features = []sim.Feature{sim.With(trackingfeature.New, fleet.New, addresses.New, reconcile.New), sim.With(ratelimit.Attachment), sim.With(New)}
+				w.Features = []sim.Feature{sim.With(trackingfeature.New, fleet.New, addresses.New, reconcile.New), sim.With(ratelimit.Attachment, keylimit.New), sim.With(New)}
 				w.Config = sections + "transports: {broker: {url: 'memory://broker'}}\nstate: {store: memory}\n" +
 					"processes:\n  p: {transport: broker, queue: q, rate_limit: {limit: 1, by: meta.tenantId}}\n"
 				testenv.Must(t, l.registry.Handle("*", func(_ context.Context, job *core.Job) error {

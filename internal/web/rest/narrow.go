@@ -7,8 +7,8 @@ import (
 
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/breaker"
-	"github.com/goconsumer/consumer/internal/feature/concurrency"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
+	"github.com/goconsumer/consumer/internal/ops/limits"
 	"github.com/goconsumer/consumer/internal/ops/status"
 	"github.com/goconsumer/consumer/internal/shared/access"
 )
@@ -28,7 +28,7 @@ func (c *confiner) narrowOutput(ctx context.Context, output any) {
 	case *status.Summary:
 		*out = status.Narrow(*out, grant.Covers)
 	case *limitList:
-		out.Items = covered(grant, out.Items, func(u concurrency.Usage) string { return u.Process })
+		out.Items = covered(grant, out.Items, func(u limits.Usage) string { return u.Process })
 	case *breakerList:
 		out.Items = covered(grant, out.Items, func(s breaker.Status) string { return s.Process })
 		out.Processes = covered(grant, out.Processes, func(s breakerSetting) string { return s.Process })

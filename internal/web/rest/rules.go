@@ -108,6 +108,9 @@ var rules = map[string]rule{
 	"POST /api/v1/processes/{name}/breakers/open":  {scopes: operate, limit: byName},
 	"POST /api/v1/processes/{name}/breakers/close": {scopes: operate, limit: byName},
 
+	"PUT /api/v1/processes/{name}/limits":    {scopes: operate, limit: byName},
+	"DELETE /api/v1/processes/{name}/limits": {scopes: operate, limit: byName},
+
 	"GET /api/v1/hosts":                                 {scopes: read, limit: byOutput},
 	"POST /api/v1/fleet/processes/{name}/pause":         {scopes: operate, limit: byName},
 	"POST /api/v1/fleet/processes/{name}/resume":        {scopes: operate, limit: byName},

@@ -58,7 +58,7 @@ var supportRoutes = map[string]supportRoute{
 	"GET /api/v1/stats":            {"", statsShape},
 	"GET /api/v1/stats/stream":     {"", statsShape},
 	"GET /api/v1/history":          {"range process type by_type process_points", historyShape},
-	"GET /api/v1/limits":           {"process", object("", parts{"items": object("process by limit", parts{"keys": keyShape})})},
+	"GET /api/v1/limits":           {"process limit", object("", parts{"items": object("process kind by limit per_seconds own_keys", parts{"keys": keyShape})})},
 	"GET /api/v1/handlers":         {"", object("kind type processes", nil)},
 	"GET /api/v1/transports":       {"", object("name url", nil)},
 	"GET /api/v1/audit":            {"kind limit cursor", object("next_cursor shared", parts{"items": auditShape})},
@@ -125,7 +125,7 @@ const historyFigures = "completed failed dead discarded rate failure_rate dead_r
 
 // These shapes describe queues and hosts. A key comes from a payload or from meta.
 var (
-	keyShape   = object("jobs oldest_seconds running waiting postponed job_id behind seconds held", parts{"key": alias})
+	keyShape   = object("jobs oldest_seconds running waiting postponed job_id behind seconds held limit per_seconds own", parts{"key": alias})
 	statsShape = object("at scope", parts{"processes": queueShape})
 	queueShape = object("process transport queue scope state paused ready delayed retrying in_flight running dead lag "+
 		"sample_age_seconds oldest_seconds rate failure_rate dead_rate run_seconds wait_seconds", parts{

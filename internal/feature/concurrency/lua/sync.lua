@@ -2,8 +2,7 @@
 -- store.go. A call that timed out can arrive after a later one, so it is ignored if its sequence
 -- number is lower. If the entry is gone by then, the call only blocks permits for one lease.
 -- @include entries
-local owner, sequence, limit, leaseTime = shared()
-limit = tonumber(limit)
+local owner, sequence, leaseTime = shared()
 
 local CLAIM_TIME = 750e3 -- how long a refused owner counts as waiting; it asks again sooner
 -- An owner waits this long before a freed permit is kept for it. Until then the owner that frees a
@@ -17,11 +16,13 @@ local GUESS_HORIZON, MIN_HORIZON, MAX_HORIZON = 10e6, 30e6, 900e6
 -- change applies an update to a stored value. It returns the reply, the new value and its lifetime. The
 -- value is false if the key can go, and nil if it stays as it is.
 local function change(stored, update)
-  local running, want, waiting, postpone, waited, ended, sample, rank = update:match('^(%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d)$')
+  local running, want, waiting, postpone, waited, ended, sample, rank, limit, repaced =
+    update:match('^(%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d) (%d+) (!?)$')
   if rank == '0' then rank = '' end
   running, want, waiting = tonumber(running), tonumber(want), tonumber(waiting)
-  ended, postpone = tonumber(ended), tonumber(postpone)
+  ended, postpone, limit = tonumber(ended), tonumber(postpone), tonumber(limit)
   local cost, freedAt, fullSince, refusedAt, nextReturn, interval = header(stored)
+  if repaced == '!' then nextReturn = 0 end
 
   local since, claim, entries, expires, taken, ahead, queued = t - waited, 0, '', 0, 0, 0, 0
   if stored then

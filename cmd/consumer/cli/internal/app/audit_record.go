@@ -24,7 +24,7 @@ import (
 // traffic. Every other command is audited.
 var unaudited = []string{
 	"audit", "breakers ls", "completion", "config", "debug", "demo", "dlq export", "dlq ls", "dlq show", "doctor", "explain",
-	"failures", "help", "history", "init", "jobs logs", "jobs ls", "jobs show", "limits", "list", "notify test", "peek",
+	"failures", "help", "history", "init", "jobs logs", "jobs ls", "jobs show", "list", "notify test", "peek",
 	"run", "schedules ls", "schedules show", "serve", "stats", "status", "topology diff", "version", "workflows ls", "workflows show",
 	"bench", "publish", "workflows submit",
 }

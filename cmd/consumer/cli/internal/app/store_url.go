@@ -24,7 +24,7 @@ import (
 const manifestTimeout = 8 * time.Second
 
 // URLCommands lists the commands that take --url. The others need settings that only the service's program has.
-var URLCommands = []string{"status", "stats", "hosts", "failures", "jobs", "dlq", "move", "reassign", "pause", "resume", "db migrate"}
+var URLCommands = []string{"status", "stats", "hosts", "failures", "limits", "jobs", "dlq", "move", "reassign", "pause", "resume", "db migrate"}
 
 // takesURL is given the words that follow the program's name.
 func takesURL(words string) bool {
