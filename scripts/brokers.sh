@@ -19,7 +19,7 @@
 default_tier="redis rabbitmq kafka postgres"
 full_tier="$default_tier redis8 valkey rabbitmq4 mariadb mysql pgbouncer postgres-newest php php-frameworks node sdk-tools python-packages django6 chromium nginx prometheus amqp-clients"
 full_tier+=" schema-registry debezium python-producers sidekiq symfony-messenger"
-full_tier+=" laravel-newest celery-oldest celery-suite"
+full_tier+=" laravel-newest celery-oldest celery-suite migration-tools"
 frameworks_tier="redis postgres laravel-newest python-packages django6"
 
 provide_mariadb() { packaged mariadb-server has_program mariadbd /usr/sbin/mariadbd; }
@@ -401,6 +401,23 @@ provide_celery-suite() {
 
 provide_django6() {
 	packaged python3-pip python3 -m pip --version && python_with python-with-django6 python3 django6.txt
+}
+
+# go_program NAME PACKAGE@VERSION TAGS writes the wrapper NAME for a Go program. It stays out of go.mod.
+go_program() {
+	local directory
+	directory=$(once "$cache/$1-${2##*@}" make_go_program "$2" "$3") && program "$1" "'$(echo "$directory"/*)'"
+}
+
+make_go_program() {
+	say "installing $1 into $3"
+	GOBIN=$3 go install -tags "$2" "$1"
+}
+
+# The tags leave out every database but PostgreSQL.
+provide_migration-tools() {
+	go_program goose github.com/pressly/goose/v3/cmd/goose@v3.30.2 no_clickhouse,no_libsql,no_mssql,no_mysql,no_sqlite3,no_vertica,no_ydb &&
+		go_program golang-migrate github.com/golang-migrate/migrate/v4/cmd/migrate@v4.20.1 postgres && echo "$PWD/.build/bin"
 }
 
 # wanted NAME fails for the servers of a transport that is not selected.

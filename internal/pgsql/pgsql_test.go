@@ -21,6 +21,7 @@ func TestSchema(t *testing.T) {
 			"hidden migrations are not missing": testHiddenVersion, "a schema without USAGE is not empty": testClosedSchema,
 			"obstacles are named": testObstacles, "the session's defaults do not matter": testSessionDefaults,
 			"a statement for one use is not prepared": testOnce, "every table and column has a comment": testComments,
+			"dropped functions are restored": testDroppedFunctions,
 		} {
 			t.Run(name, func(t *testing.T) { test(t, server) })
 		}
@@ -66,14 +67,36 @@ func testConcurrentMigrations(t *testing.T, server *testsql.Server) {
 func testScript(t *testing.T, server *testsql.Server) {
 	admin := server.Empty(t)
 	for range 2 {
-		_, err := admin.Pool.Exec("BEGIN;\n" + pgmigrate.Script("scripted") + "RESET search_path; COMMIT")
+		script := pgmigrate.KeepBlocksWhole(pgmigrate.Script(`$consumer$ '"\`))
+		_, err := admin.Pool.Exec("BEGIN; SET LOCAL lock_timeout = '7s';\n" + script +
+			"CREATE TABLE IF NOT EXISTS own AS SELECT current_setting('lock_timeout') AS timeout; COMMIT")
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	applied, err := pgmigrate.Migrate(t.Context(), testsql.OpenTables(t, inSchema(admin, "scripted")))
+	applied, err := pgmigrate.Migrate(t.Context(), testsql.OpenTables(t, inSchema(admin, "%24consumer%24%20%27%22%5C")))
 	if applied != nil || err != nil {
 		t.Errorf("after the script, applied %q: %v", applied, err)
+	}
+	if admin.IsEmpty("own WHERE timeout = '7s'") {
+		t.Error("the script has changed a setting of its transaction")
+	}
+}
+
+func testDroppedFunctions(t *testing.T, server *testsql.Server) {
+	admin := server.Connect(t, server.TransportURL(t))
+	routines := func() []string {
+		return admin.Column(`SELECT pg_get_functiondef(oid) FROM pg_proc WHERE pronamespace = current_schema()::regnamespace
+			UNION ALL SELECT pg_get_triggerdef(t.oid) FROM pg_trigger t JOIN pg_class c ON c.oid = tgrelid
+			WHERE relnamespace = current_schema()::regnamespace ORDER BY 1`)
+	}
+	before := routines()
+	for _, name := range admin.Column("SELECT oid::regprocedure::text FROM pg_proc WHERE pronamespace = current_schema()::regnamespace") {
+		admin.Exec("DROP FUNCTION " + name + " CASCADE")
+	}
+	applied, err := pgmigrate.Migrate(t.Context(), testsql.OpenTables(t, admin.URL))
+	if after := routines(); err != nil || len(applied) != 1 || len(before) == 0 || !slices.Equal(after, before) {
+		t.Errorf("applied %q, and has %d of %d functions and triggers: %v", applied, len(after), len(before), err)
 	}
 }
 

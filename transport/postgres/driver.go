@@ -102,7 +102,8 @@ func (d *Driver) Capabilities() core.Capabilities {
 	}
 }
 
-// Migrate creates or updates the tables of the transport and the stores. Concurrent calls are safe.
+// Migrate creates or updates the tables and functions of the transport and the stores. Concurrent calls are safe.
+// For goose or golang-migrate, "consumer db migrate --write" writes files that do the same.
 func (d *Driver) Migrate(ctx context.Context) error {
 	_, err := pgmigrate.Migrate(ctx, dbOf(d).Shared)
 	return dbOf(d).WrapSetup("migrate", err)

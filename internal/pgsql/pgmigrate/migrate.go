@@ -23,8 +23,8 @@ const (
 	lockPatience = time.Minute
 )
 
-// Migrate applies the missing migrations, builds the missing indexes of keys and of fields, and returns their
-// names. If it fails, either the earlier release or this one can use the schema, and the call can be repeated.
+// Migrate applies the missing migrations, restores dropped functions, builds the missing indexes of keys and of fields,
+// and returns their names. If it fails, either the earlier release or this one can use the schema, and the call can be repeated.
 // Concurrent calls take turns. On a current schema it only reads.
 func Migrate(ctx context.Context, db pgsql.DB, fields ...jobmatch.Field) (applied []string, err error) {
 	return MigrateWithProgress(ctx, db, func(string) {}, fields...)
@@ -41,6 +41,7 @@ func MigrateWithProgress(ctx context.Context, db pgsql.DB, report func(line stri
 		func() error { return refuseLiveHosts(ctx, db) },
 		func() error { return m.applyStage(ctx, storesStage) },
 		func() error { return m.applyStage(ctx, commentsStage) },
+		func() error { return m.outwaitLocks(ctx, func() error { return m.restoreRoutines(ctx) }) },
 		func() error { return m.buildIndexes(ctx, indexesOf(fields)) },
 	} {
 		err = step()
@@ -70,11 +71,15 @@ func (m *migrator) begin() *pgsql.Tx {
 	return tx
 }
 
-// applyStage repeats the stage's transaction while other sessions keep it from a lock.
 func (m *migrator) applyStage(ctx context.Context, s stage) error {
+	return m.outwaitLocks(ctx, func() error { return m.tryStage(ctx, s) })
+}
+
+// outwaitLocks repeats a transaction while other sessions keep it from a lock.
+func (m *migrator) outwaitLocks(ctx context.Context, transact func() error) error {
 	started := time.Now()
 	for {
-		err := m.tryStage(ctx, s)
+		err := transact()
 		code := pgsql.Code(err)
 		if code != pgsql.CodeLockTimeout && code != pgsql.CodeDeadlock {
 			return err

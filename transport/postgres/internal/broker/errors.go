@@ -116,7 +116,7 @@ func ExplainInTx(err error) error {
 	case err == nil:
 		return nil
 	case slices.Contains([]string{pgsql.CodeNoTable, pgsql.CodeNoSchema, codeNoFunction}, pgsql.Code(err)):
-		return fmt.Errorf("%w: begin the transaction in the database of the transport, and create its tables with `consumer db migrate`, or in Go with the driver's Migrate", err)
+		return fmt.Errorf("%w: begin the transaction in the database of the transport, and create its tables and functions with `consumer db migrate`, or in Go with the driver's Migrate", err)
 	case strings.Contains(err.Error(), "no parameter $1"):
 		return fmt.Errorf("%w: Exec dropped the arguments: pass the ORM's underlying *sql.Tx to postgres.Tx (in Bun, tx.Tx)", err)
 	}

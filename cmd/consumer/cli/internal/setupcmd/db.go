@@ -38,14 +38,21 @@ func dbMigrateCommand(p *app.Program) *cobra.Command {
 		Short: "Create or update the tables",
 		Long: "Apply the missing migrations to each database and PostgreSQL transport of the config,\n" +
 			"and build the indexes of tracking.index on PostgreSQL.\n" +
-			"It is safe to run again, and from several hosts at once.",
-		Example: "  consumer db migrate\n  consumer db migrate --url='postgres://app@localhost/shop?search_path=jobs'\n  consumer db migrate --database=main --print > consumer.sql",
-		Args:    app.NoArgs,
+			"It is safe to run again, and from several hosts at once.\n\n" +
+			"With --write, it adds the SQL of the PostgreSQL transport to the migrations of goose or golang-migrate instead.\n" +
+			"That needs no database and no config, and writes only what the directory lacks.",
+		Example: "  consumer db migrate\n  consumer db migrate --url='postgres://app@localhost/shop?search_path=jobs'\n  consumer db migrate --database=main --print > consumer.sql\n" +
+			"  consumer db migrate --write=migrations --format=goose --schema=jobs",
+		Args: app.NoArgs,
 	}
 	name := cmd.Flags().String("database", "", "only this entry of databases or transports (default all)")
 	printOnly := cmd.Flags().Bool("print", false, "print the SQL of all migrations without connecting")
+	files := addWriteFlags(cmd)
 	output := app.AddOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if files.isWanted(cmd) {
+			return files.write(cmd, *output)
+		}
 		if *printOnly && *output == app.OutputJSON {
 			return app.UsageErrorf("--print writes SQL, so it cannot be combined with --output=json")
 		}
@@ -187,7 +194,7 @@ func printMigrations(cmd *cobra.Command, targets []migrationTarget) error {
 		}
 		scripts = append(scripts, target.script)
 	}
-	fmt.Fprint(cmd.OutOrStdout(), strings.Join(scripts, "\n"))
+	fmt.Fprint(cmd.OutOrStdout(), pgmigrate.KeepBlocksWhole(strings.Join(scripts, "\n")))
 	return nil
 }
 
