@@ -67,6 +67,8 @@ func TestARaisedRateRecallsOnlyTheKeysPostponedJobs(t *testing.T) {
 			t.Errorf("%d and %d jobs have run, want 40 and 1", s.acme.Load(), s.other.Load())
 		}
 
+		o.await("limits --key=acme -o json", `"postponed": 0`)
+		o.await("limits --key=other -o json", `"postponed": 2`)
 		o.expect("limits", 0, "acme", "100/1s", "own", "other", "1/1h")
 		o.expect("limits set --process=hooks --key=acme --concurrency=3", cli.ExitFailed, "no concurrency limit for each key")
 		o.expect("limits set --process=hooks --key=acme --rate=0", cli.ExitUsage, "at least 1")

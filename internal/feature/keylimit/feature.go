@@ -32,7 +32,7 @@ type Deps struct {
 		Announce(context.Context) error
 	}
 	Waiting interface {
-		Recall(ctx context.Context, p *config.Process, matches func(*core.Job) bool) error
+		Recall(ctx context.Context, p *config.Process, choose func(*core.Job) (key string, isChosen bool)) error
 	}
 }
 

@@ -92,10 +92,14 @@ func (r *recaller) recall(ctx context.Context, p *config.Process) error {
 	if !store.TakeTurn(ctx, "recall:"+change, r.owner, retryPause) {
 		return nil
 	}
-	return r.Waiting.Recall(ctx, p, func(job *core.Job) bool {
-		_, hasMorePermits := concurrency[job.KeyBy(p.ConcurrencyLimit.By)]
-		_, hasMoreTokens := rate[job.KeyBy(p.RateLimit.By)]
-		return hasMorePermits || hasMoreTokens
+	return r.Waiting.Recall(ctx, p, func(job *core.Job) (key string, isRaised bool) {
+		key = job.KeyBy(p.ConcurrencyLimit.By)
+		_, isRaised = concurrency[key]
+		if !isRaised {
+			key = job.KeyBy(p.RateLimit.By)
+			_, isRaised = rate[key]
+		}
+		return key, isRaised
 	})
 }
 

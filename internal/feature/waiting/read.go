@@ -58,7 +58,9 @@ func (f *Feature) recount(ctx context.Context, name string, stats *core.QueueSta
 	atMost := postponedJobs(merge(reports, 1))
 	if atMost > 0 {
 		removals, _ := f.readReports(ctx, removalsOf(name))
-		atMost -= postponedJobs(merge(removals, 1))
+		removed := merge(removals, 1)
+		atMost -= postponedJobs(removed)
+		subtractRecalled(reports, removed)
 		atMost = min(max(atMost, 0), f.allowedByRecords(ctx, name, stats, counts))
 	}
 	addTo(stats, reports, atMost, counts)
