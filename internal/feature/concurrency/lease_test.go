@@ -8,7 +8,6 @@ import (
 
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv"
-	"github.com/goconsumer/consumer/internal/testenv/sim"
 )
 
 func TestPermitIsRenewedAndReturnsWithinOneLease(t *testing.T) {

@@ -3,19 +3,37 @@
 -- To upgrade the stores of release 0.4.0, stop its hosts first. SQL cannot convert its tracking records.
 -- If there are any, run "consumer db migrate" afterwards: hosts refuse to start until that has converted them.
 
+DO $consumer$
+DECLARE
+    usual_path text := current_setting('search_path');
+BEGIN
+    PERFORM pg_advisory_xact_lock(hashtextextended('consumer_transport_migrations', 0));
+    IF to_regclass('consumer_transport_migrations') IS NULL THEN
+        EXECUTE $migration$
 -- The migrations of the queues and stores that are applied.
 CREATE TABLE IF NOT EXISTS consumer_transport_migrations (
     name       text PRIMARY KEY,                  -- Its number, part and topic.
     applied_at timestamptz NOT NULL DEFAULT now() -- The start of its transaction.
-);
+)
+$migration$;
+    END IF;
+    PERFORM set_config('search_path', usual_path, true);
+END
+$consumer$;
 
 -- 001_queues
-DO $migration$
+DO $consumer$
+DECLARE
+    usual_path text := current_setting('search_path');
+    usual_timeout text := current_setting('lock_timeout');
+    deadline timestamptz;
 BEGIN
-IF EXISTS (SELECT FROM consumer_transport_migrations WHERE name = '001_queues') THEN
-    RETURN;
-END IF;
-
+    PERFORM pg_advisory_xact_lock(hashtextextended('consumer_transport_migrations', 0));
+    PERFORM set_config('lock_timeout', '2s', true);
+    deadline := clock_timestamp() + interval '60s';
+    WHILE NOT EXISTS (SELECT FROM consumer_transport_migrations WHERE name = '001_queues') LOOP
+        BEGIN
+            EXECUTE $migration$
 -- Waiting and running jobs. A producer sets queue and body, and may set due_at and priority.
 -- A claim changes only owner and claim. It needs no new index entry, as long as the page has room and
 -- no index mentions these two columns.
@@ -148,11 +166,34 @@ CREATE TABLE IF NOT EXISTS consumer_dead_jobs (
 
 CREATE INDEX IF NOT EXISTS consumer_dead_jobs_job_row ON consumer_dead_jobs (job_row);
 
-INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['001_queues']) WHERE true ON CONFLICT DO NOTHING;
-END
+INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['001_queues']) WHERE true ON CONFLICT DO NOTHING
 $migration$;
+            EXIT;
+        EXCEPTION WHEN lock_not_available THEN
+            IF clock_timestamp() > deadline THEN
+                RAISE;
+            END IF;
+            PERFORM pg_sleep_for('8s');
+        END;
+    END LOOP;
+    PERFORM set_config('lock_timeout', usual_timeout, true);
+    PERFORM set_config('search_path', usual_path, true);
+END
+$consumer$;
 
 -- 012_keys
+DO $consumer$
+DECLARE
+    usual_path text := current_setting('search_path');
+    usual_timeout text := current_setting('lock_timeout');
+    deadline timestamptz;
+BEGIN
+    PERFORM pg_advisory_xact_lock(hashtextextended('consumer_transport_migrations', 0));
+    PERFORM set_config('lock_timeout', '2s', true);
+    deadline := clock_timestamp() + interval '60s';
+    WHILE NOT EXISTS (SELECT FROM consumer_transport_migrations WHERE name = '012_keys') LOOP
+        BEGIN
+            EXECUTE $migration$
 -- A process with ordering: key or fair_by files each due job under its key. It sets key_id, and moves due_at
 -- 365,000 days into the past. So it finds the jobs that are not filed yet without a further index, and
 -- a worker without these options still runs the filed ones.
@@ -232,9 +273,34 @@ BEGIN
 END
 $$;
 
-INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['012_keys']) WHERE true ON CONFLICT DO NOTHING;
+INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['012_keys']) WHERE true ON CONFLICT DO NOTHING
+$migration$;
+            EXIT;
+        EXCEPTION WHEN lock_not_available THEN
+            IF clock_timestamp() > deadline THEN
+                RAISE;
+            END IF;
+            PERFORM pg_sleep_for('8s');
+        END;
+    END LOOP;
+    PERFORM set_config('lock_timeout', usual_timeout, true);
+    PERFORM set_config('search_path', usual_path, true);
+END
+$consumer$;
 
 -- 015_views
+DO $consumer$
+DECLARE
+    usual_path text := current_setting('search_path');
+    usual_timeout text := current_setting('lock_timeout');
+    deadline timestamptz;
+BEGIN
+    PERFORM pg_advisory_xact_lock(hashtextextended('consumer_transport_migrations', 0));
+    PERFORM set_config('lock_timeout', '2s', true);
+    deadline := clock_timestamp() + interval '60s';
+    WHILE NOT EXISTS (SELECT FROM consumer_transport_migrations WHERE name = '015_views') LOOP
+        BEGIN
+            EXECUTE $migration$
 -- This undoes the shift of 012_keys. It takes only a reader's lock on consumer_jobs, so no writer waits for it.
 -- With security_invoker, it shows nobody more than the table does.
 CREATE OR REPLACE VIEW consumer_queued_jobs WITH (security_invoker = true) AS
@@ -258,9 +324,34 @@ BEGIN
 END
 $$;
 
-INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['015_views']) WHERE true ON CONFLICT DO NOTHING;
+INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['015_views']) WHERE true ON CONFLICT DO NOTHING
+$migration$;
+            EXIT;
+        EXCEPTION WHEN lock_not_available THEN
+            IF clock_timestamp() > deadline THEN
+                RAISE;
+            END IF;
+            PERFORM pg_sleep_for('8s');
+        END;
+    END LOOP;
+    PERFORM set_config('lock_timeout', usual_timeout, true);
+    PERFORM set_config('search_path', usual_path, true);
+END
+$consumer$;
 
 -- 002_state_limits
+DO $consumer$
+DECLARE
+    usual_path text := current_setting('search_path');
+    usual_timeout text := current_setting('lock_timeout');
+    deadline timestamptz;
+BEGIN
+    PERFORM pg_advisory_xact_lock(hashtextextended('consumer_transport_migrations', 0));
+    PERFORM set_config('lock_timeout', '2s', true);
+    deadline := clock_timestamp() + interval '60s';
+    WHILE NOT EXISTS (SELECT FROM consumer_transport_migrations WHERE name = '002_state_limits') LOOP
+        BEGIN
+            EXECUTE $migration$
 -- Idempotency keys, unique keys, and the leases of debounced jobs and of schedules.
 CREATE TABLE IF NOT EXISTS consumer_keys (
     key        text COLLATE "C" PRIMARY KEY, -- The feature, the process and the hash of the job's key.
@@ -360,9 +451,34 @@ CREATE TABLE IF NOT EXISTS consumer_audit (
 
 CREATE INDEX IF NOT EXISTS consumer_audit_time ON consumer_audit (list, written_at, id) WHERE written_at IS NOT NULL;
 
-INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['002_state_limits']) WHERE true ON CONFLICT DO NOTHING;
+INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['002_state_limits']) WHERE true ON CONFLICT DO NOTHING
+$migration$;
+            EXIT;
+        EXCEPTION WHEN lock_not_available THEN
+            IF clock_timestamp() > deadline THEN
+                RAISE;
+            END IF;
+            PERFORM pg_sleep_for('8s');
+        END;
+    END LOOP;
+    PERFORM set_config('lock_timeout', usual_timeout, true);
+    PERFORM set_config('search_path', usual_path, true);
+END
+$consumer$;
 
 -- 003_state_fleet
+DO $consumer$
+DECLARE
+    usual_path text := current_setting('search_path');
+    usual_timeout text := current_setting('lock_timeout');
+    deadline timestamptz;
+BEGIN
+    PERFORM pg_advisory_xact_lock(hashtextextended('consumer_transport_migrations', 0));
+    PERFORM set_config('lock_timeout', '2s', true);
+    deadline := clock_timestamp() + interval '60s';
+    WHILE NOT EXISTS (SELECT FROM consumer_transport_migrations WHERE name = '003_state_fleet') LOOP
+        BEGIN
+            EXECUTE $migration$
 -- The latest heartbeat of each host. There are at most 1,000.
 CREATE TABLE IF NOT EXISTS consumer_hosts (
     id         text COLLATE "C" PRIMARY KEY, -- Differs for every start of a host.
@@ -452,9 +568,34 @@ CREATE TABLE IF NOT EXISTS consumer_history_writers (
 
 CREATE INDEX IF NOT EXISTS consumer_history_writers_expiry ON consumer_history_writers (expires_at);
 
-INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['003_state_fleet']) WHERE true ON CONFLICT DO NOTHING;
+INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['003_state_fleet']) WHERE true ON CONFLICT DO NOTHING
+$migration$;
+            EXIT;
+        EXCEPTION WHEN lock_not_available THEN
+            IF clock_timestamp() > deadline THEN
+                RAISE;
+            END IF;
+            PERFORM pg_sleep_for('8s');
+        END;
+    END LOOP;
+    PERFORM set_config('lock_timeout', usual_timeout, true);
+    PERFORM set_config('search_path', usual_path, true);
+END
+$consumer$;
 
 -- 004_state_schedules
+DO $consumer$
+DECLARE
+    usual_path text := current_setting('search_path');
+    usual_timeout text := current_setting('lock_timeout');
+    deadline timestamptz;
+BEGIN
+    PERFORM pg_advisory_xact_lock(hashtextextended('consumer_transport_migrations', 0));
+    PERFORM set_config('lock_timeout', '2s', true);
+    deadline := clock_timestamp() + interval '60s';
+    WHILE NOT EXISTS (SELECT FROM consumer_transport_migrations WHERE name = '004_state_schedules') LOOP
+        BEGIN
+            EXECUTE $migration$
 -- How far the schedules of the config have come, and when a host last ran them.
 CREATE TABLE IF NOT EXISTS consumer_schedule_positions (
     key        text COLLATE "C" PRIMARY KEY, -- schedule:NAME:HASH for one timing, also with :skipped or :heartbeat.
@@ -532,9 +673,34 @@ CREATE INDEX IF NOT EXISTS consumer_schedule_failures_latest ON consumer_schedul
 
 CREATE INDEX IF NOT EXISTS consumer_schedule_failures_expiry ON consumer_schedule_failures (expires_at);
 
-INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['004_state_schedules']) WHERE true ON CONFLICT DO NOTHING;
+INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['004_state_schedules']) WHERE true ON CONFLICT DO NOTHING
+$migration$;
+            EXIT;
+        EXCEPTION WHEN lock_not_available THEN
+            IF clock_timestamp() > deadline THEN
+                RAISE;
+            END IF;
+            PERFORM pg_sleep_for('8s');
+        END;
+    END LOOP;
+    PERFORM set_config('lock_timeout', usual_timeout, true);
+    PERFORM set_config('search_path', usual_path, true);
+END
+$consumer$;
 
 -- 007_state_reports
+DO $consumer$
+DECLARE
+    usual_path text := current_setting('search_path');
+    usual_timeout text := current_setting('lock_timeout');
+    deadline timestamptz;
+BEGIN
+    PERFORM pg_advisory_xact_lock(hashtextextended('consumer_transport_migrations', 0));
+    PERFORM set_config('lock_timeout', '2s', true);
+    deadline := clock_timestamp() + interval '60s';
+    WHILE NOT EXISTS (SELECT FROM consumer_transport_migrations WHERE name = '007_state_reports') LOOP
+        BEGIN
+            EXECUTE $migration$
 -- What each host says about one topic, such as the jobs that a limit holds back or its recent failures.
 CREATE TABLE IF NOT EXISTS consumer_reports (
     kind       text COLLATE "C" NOT NULL, -- The feature that writes it.
@@ -557,9 +723,34 @@ BEGIN
 END
 $$;
 
-INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['007_state_reports']) WHERE true ON CONFLICT DO NOTHING;
+INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['007_state_reports']) WHERE true ON CONFLICT DO NOTHING
+$migration$;
+            EXIT;
+        EXCEPTION WHEN lock_not_available THEN
+            IF clock_timestamp() > deadline THEN
+                RAISE;
+            END IF;
+            PERFORM pg_sleep_for('8s');
+        END;
+    END LOOP;
+    PERFORM set_config('lock_timeout', usual_timeout, true);
+    PERFORM set_config('search_path', usual_path, true);
+END
+$consumer$;
 
 -- 008_state_workflows
+DO $consumer$
+DECLARE
+    usual_path text := current_setting('search_path');
+    usual_timeout text := current_setting('lock_timeout');
+    deadline timestamptz;
+BEGIN
+    PERFORM pg_advisory_xact_lock(hashtextextended('consumer_transport_migrations', 0));
+    PERFORM set_config('lock_timeout', '2s', true);
+    deadline := clock_timestamp() + interval '60s';
+    WHILE NOT EXISTS (SELECT FROM consumer_transport_migrations WHERE name = '008_state_workflows') LOOP
+        BEGIN
+            EXECUTE $migration$
 -- One row for each submission of a workflow. It and the rows of its steps are deleted after its retention.
 CREATE TABLE IF NOT EXISTS consumer_workflows (
     run               text COLLATE "C" PRIMARY KEY, -- Random. The job of a step has the id wf_RUN_STEP.
@@ -774,8 +965,34 @@ CREATE TABLE IF NOT EXISTS consumer_workflow_queues (
     empty_at   timestamptz                   -- Its queue had none, although workers may have had some.
 );
 
-INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['008_state_workflows']) WHERE true ON CONFLICT DO NOTHING;
+INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['008_state_workflows']) WHERE true ON CONFLICT DO NOTHING
+$migration$;
+            EXIT;
+        EXCEPTION WHEN lock_not_available THEN
+            IF clock_timestamp() > deadline THEN
+                RAISE;
+            END IF;
+            PERFORM pg_sleep_for('8s');
+        END;
+    END LOOP;
+    PERFORM set_config('lock_timeout', usual_timeout, true);
+    PERFORM set_config('search_path', usual_path, true);
+END
+$consumer$;
 
+-- 009_state_converted
+DO $consumer$
+DECLARE
+    usual_path text := current_setting('search_path');
+    usual_timeout text := current_setting('lock_timeout');
+    deadline timestamptz;
+BEGIN
+    PERFORM pg_advisory_xact_lock(hashtextextended('consumer_transport_migrations', 0));
+    PERFORM set_config('lock_timeout', '2s', true);
+    deadline := clock_timestamp() + interval '60s';
+    WHILE NOT EXISTS (SELECT FROM consumer_transport_migrations WHERE name = '009_state_converted') LOOP
+        BEGIN
+            EXECUTE $migration$
 DO $$
 BEGIN
 IF to_regclass('consumer_workflow_long_lists') IS NOT NULL THEN
@@ -813,7 +1030,6 @@ END IF;
 END
 $$;
 
--- 009_state_converted
 -- Release 0.4.0 kept edges as text, and linked lists in columns. The edges are rows by now. Hosts derive the
 -- counts of a running workflow in a sweep, as after a retry.
 DO $$
@@ -840,9 +1056,34 @@ BEGIN
 END
 $$;
 
-INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['009_state_converted', '005_state_workflows']) WHERE true ON CONFLICT DO NOTHING;
+INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['009_state_converted', '005_state_workflows']) WHERE true ON CONFLICT DO NOTHING
+$migration$;
+            EXIT;
+        EXCEPTION WHEN lock_not_available THEN
+            IF clock_timestamp() > deadline THEN
+                RAISE;
+            END IF;
+            PERFORM pg_sleep_for('8s');
+        END;
+    END LOOP;
+    PERFORM set_config('lock_timeout', usual_timeout, true);
+    PERFORM set_config('search_path', usual_path, true);
+END
+$consumer$;
 
 -- 010_tracking_records
+DO $consumer$
+DECLARE
+    usual_path text := current_setting('search_path');
+    usual_timeout text := current_setting('lock_timeout');
+    deadline timestamptz;
+BEGIN
+    PERFORM pg_advisory_xact_lock(hashtextextended('consumer_transport_migrations', 0));
+    PERFORM set_config('lock_timeout', '2s', true);
+    deadline := clock_timestamp() + interval '60s';
+    WHILE NOT EXISTS (SELECT FROM consumer_transport_migrations WHERE name = '010_tracking_records') LOOP
+        BEGIN
+            EXECUTE $migration$
 -- One row for each tracked job. An id that was published to several processes has one for each. Leave out the
 -- removed rows in your queries. You may delete rows, but change jobs only through consumer.
 CREATE TABLE IF NOT EXISTS consumer_tracking_records (
@@ -967,9 +1208,34 @@ BEGIN
 END
 $$;
 
-INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['010_tracking_records']) WHERE true ON CONFLICT DO NOTHING;
+INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['010_tracking_records']) WHERE true ON CONFLICT DO NOTHING
+$migration$;
+            EXIT;
+        EXCEPTION WHEN lock_not_available THEN
+            IF clock_timestamp() > deadline THEN
+                RAISE;
+            END IF;
+            PERFORM pg_sleep_for('8s');
+        END;
+    END LOOP;
+    PERFORM set_config('lock_timeout', usual_timeout, true);
+    PERFORM set_config('search_path', usual_path, true);
+END
+$consumer$;
 
 -- 011_tracking_changes
+DO $consumer$
+DECLARE
+    usual_path text := current_setting('search_path');
+    usual_timeout text := current_setting('lock_timeout');
+    deadline timestamptz;
+BEGIN
+    PERFORM pg_advisory_xact_lock(hashtextextended('consumer_transport_migrations', 0));
+    PERFORM set_config('lock_timeout', '2s', true);
+    deadline := clock_timestamp() + interval '60s';
+    WHILE NOT EXISTS (SELECT FROM consumer_transport_migrations WHERE name = '011_tracking_changes') LOOP
+        BEGIN
+            EXECUTE $migration$
 -- One row for each write to the records, until a host collects it into the next two tables. That takes about a second.
 CREATE TABLE IF NOT EXISTS consumer_tracking_changes (
     xid           xid8 NOT NULL DEFAULT pg_current_xact_id(), -- The transaction of the write.
@@ -1112,9 +1378,34 @@ BEGIN
 END
 $$;
 
-INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['011_tracking_changes', '006_tracking']) WHERE to_regclass('consumer_tracking_unconverted') IS NULL ON CONFLICT DO NOTHING;
+INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['011_tracking_changes', '006_tracking']) WHERE to_regclass('consumer_tracking_unconverted') IS NULL ON CONFLICT DO NOTHING
+$migration$;
+            EXIT;
+        EXCEPTION WHEN lock_not_available THEN
+            IF clock_timestamp() > deadline THEN
+                RAISE;
+            END IF;
+            PERFORM pg_sleep_for('8s');
+        END;
+    END LOOP;
+    PERFORM set_config('lock_timeout', usual_timeout, true);
+    PERFORM set_config('search_path', usual_path, true);
+END
+$consumer$;
 
 -- 013_state_signals
+DO $consumer$
+DECLARE
+    usual_path text := current_setting('search_path');
+    usual_timeout text := current_setting('lock_timeout');
+    deadline timestamptz;
+BEGIN
+    PERFORM pg_advisory_xact_lock(hashtextextended('consumer_transport_migrations', 0));
+    PERFORM set_config('lock_timeout', '2s', true);
+    deadline := clock_timestamp() + interval '60s';
+    WHILE NOT EXISTS (SELECT FROM consumer_transport_migrations WHERE name = '013_state_signals') LOOP
+        BEGIN
+            EXECUTE $migration$
 ALTER TABLE consumer_workflows ADD IF NOT EXISTS awaiting bigint NOT NULL DEFAULT 0,
     ADD IF NOT EXISTS active_order timestamptz, ADD IF NOT EXISTS awaiting_order timestamptz;
 
@@ -1165,9 +1456,34 @@ COMMENT ON COLUMN consumer_workflow_totals.awaiting IS 'The running workflows wi
 
 COMMENT ON COLUMN consumer_workflow_totals.parked IS 'Those of them that have nothing else to do.';
 
-INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['013_state_signals']) WHERE true ON CONFLICT DO NOTHING;
+INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['013_state_signals']) WHERE true ON CONFLICT DO NOTHING
+$migration$;
+            EXIT;
+        EXCEPTION WHEN lock_not_available THEN
+            IF clock_timestamp() > deadline THEN
+                RAISE;
+            END IF;
+            PERFORM pg_sleep_for('8s');
+        END;
+    END LOOP;
+    PERFORM set_config('lock_timeout', usual_timeout, true);
+    PERFORM set_config('search_path', usual_path, true);
+END
+$consumer$;
 
 -- 014_state_checkpoints
+DO $consumer$
+DECLARE
+    usual_path text := current_setting('search_path');
+    usual_timeout text := current_setting('lock_timeout');
+    deadline timestamptz;
+BEGIN
+    PERFORM pg_advisory_xact_lock(hashtextextended('consumer_transport_migrations', 0));
+    PERFORM set_config('lock_timeout', '2s', true);
+    deadline := clock_timestamp() + interval '60s';
+    WHILE NOT EXISTS (SELECT FROM consumer_transport_migrations WHERE name = '014_state_checkpoints') LOOP
+        BEGIN
+            EXECUTE $migration$
 -- The latest checkpoints of unfinished jobs, from which they continue after a crash.
 CREATE TABLE IF NOT EXISTS consumer_checkpoints (
     key        text COLLATE "C" PRIMARY KEY, -- The process, and a hash of the job's id, type, payload and publish.
@@ -1207,9 +1523,34 @@ BEGIN
 END
 $$;
 
-INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['014_state_checkpoints']) WHERE true ON CONFLICT DO NOTHING;
+INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['014_state_checkpoints']) WHERE true ON CONFLICT DO NOTHING
+$migration$;
+            EXIT;
+        EXCEPTION WHEN lock_not_available THEN
+            IF clock_timestamp() > deadline THEN
+                RAISE;
+            END IF;
+            PERFORM pg_sleep_for('8s');
+        END;
+    END LOOP;
+    PERFORM set_config('lock_timeout', usual_timeout, true);
+    PERFORM set_config('search_path', usual_path, true);
+END
+$consumer$;
 
 -- comments_323799c4
+DO $consumer$
+DECLARE
+    usual_path text := current_setting('search_path');
+    usual_timeout text := current_setting('lock_timeout');
+    deadline timestamptz;
+BEGIN
+    PERFORM pg_advisory_xact_lock(hashtextextended('consumer_transport_migrations', 0));
+    PERFORM set_config('lock_timeout', '2s', true);
+    deadline := clock_timestamp() + interval '60s';
+    WHILE NOT EXISTS (SELECT FROM consumer_transport_migrations WHERE name = 'comments_323799c4') LOOP
+        BEGIN
+            EXECUTE $migration$
 DO $$
 BEGIN
 COMMENT ON TABLE consumer_transport_migrations IS E'The migrations of the queues and stores that are applied.';
@@ -1665,4 +2006,17 @@ COMMENT ON COLUMN consumer_workflow_totals.parked IS 'Those of them that have no
 END
 $$;
 
-INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['comments_323799c4']) WHERE true ON CONFLICT DO NOTHING;
+INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['comments_323799c4']) WHERE true ON CONFLICT DO NOTHING
+$migration$;
+            EXIT;
+        EXCEPTION WHEN lock_not_available THEN
+            IF clock_timestamp() > deadline THEN
+                RAISE;
+            END IF;
+            PERFORM pg_sleep_for('8s');
+        END;
+    END LOOP;
+    PERFORM set_config('lock_timeout', usual_timeout, true);
+    PERFORM set_config('search_path', usual_path, true);
+END
+$consumer$;
