@@ -175,7 +175,7 @@ func TestRoutesChangeTheLimitOfAKeyInAChildProcess(t *testing.T) {
 			request, err := http.NewRequestWithContext(t.Context(), method, "http://"+addr+"/api/v1/processes/play/limits"+query, strings.NewReader(body))
 			testenv.Must(t, err)
 			request.Header.Set("Content-Type", "application/json")
-			response, err := http.DefaultClient.Do(request)
+			response, err := e2e.SignedIn.Do(request)
 			testenv.Must(t, err)
 			defer response.Body.Close()
 			if response.StatusCode != want {

@@ -116,10 +116,16 @@ func TestEachTenantIsLimitedAsThePageSays(t *testing.T) {
 
 	p.follow(publish, publish, publish, strings.Replace(publish, "acme", "t42", 1))
 
-	e2e.Eventually(t, patience, "two jobs of acme and one of t42 run", func() bool {
-		table := strings.Join(strings.Fields(p.follow(commandsOf(t, page, 1)...)), " ")
-		return strings.Contains(table, "acme 2 2 1 0") && strings.Contains(table, "t42 1 2 0 0")
-	})
+	set, list := commandsOf(t, page, 1)[0], commandsOf(t, page, 1)[1]
+	await := func(acme string) {
+		e2e.Eventually(t, patience, "one job of t42 runs, beside "+acme, func() bool {
+			table := strings.Join(strings.Fields(p.follow(list)), " ")
+			return strings.Contains(table, acme) && strings.Contains(table, "t42 1 2 0 0")
+		})
+	}
+	await("acme 2 2 1 0")
+	p.follow(set)
+	await("acme 3 10 0 0")
 	p.WriteFile("released", "")
 	p.awaitJobs("completed", 4)
 }

@@ -29,6 +29,9 @@ type operation struct {
 
 // route fills in the path parameters.
 func (o operation) route(name, id string) string {
+	if strings.HasSuffix(o.path, "{name}/limits") {
+		o.path += "?key={id}"
+	}
 	return strings.ToUpper(o.method) + " " + strings.NewReplacer("{name}", name, "{id}", id).Replace(o.path)
 }
 
@@ -80,7 +83,6 @@ var walk = []struct{ operation, id, body, want string }{
 	{"get-schedule", "", "", `{"name":"yearly"}`},
 	{"run-schedule", "", "", `{}`},
 	{"delete-schedule", "", "", ""},
-	{"list-limits", "", "", `{"items":[]}`},
 	{"open-breaker", "", `{"key":"fax","for_ms":60000,"note":"n"}`, `{"key":"fax","state":"open","cause":"operator"}`},
 	{"list-breakers", "", "", `{"items":[{"key":"fax","detail":"n"}],"processes":[{"process":"play","by":"type"}]}`},
 	{"close-breaker", "", `{"key":"fax"}`, `{"state":"recovering"}`},
@@ -114,6 +116,9 @@ var walk = []struct{ operation, id, body, want string }{
 	{"list-transports", "", "", `[{"name":"redis"}]`},
 	{"list-processes", "", "", `[{"process":"play"}]`},
 	{"get-process", "", "", `{"queue":"play"}`},
+	{"set-key-limit", "sms", `{"concurrency":300,"rate":6,"per_seconds":60}`, ""},
+	{"list-limits", "", "", `{"items":[{"kind":"concurrency","keys":[{"key":"sms","limit":300}]},{"kind":"rate","keys":[{"limit":6,"per_seconds":60}]}]}`},
+	{"reset-key-limit", "sms", "", ""},
 	{"pause-fleet", "", "", `{"process":"play","paused":true}`},
 	{"set-fleet-concurrency", "", `{"concurrency":3}`, `{"paused":true,"concurrency":3}`},
 	{"list-hosts", "", "", `{"overrides":[{"process":"play","paused":true,"concurrency":3}]}`},
@@ -129,7 +134,8 @@ var walk = []struct{ operation, id, body, want string }{
 func TestServerMatchesItsOpenAPIDocument(t *testing.T) {
 	t.Parallel()
 	lab := webtest.RedisLab(t, webtest.WithTracking+webtest.WithSchedule)
-	lab.Edit("queue: play", "queue: play, circuit_breaker: {by: type, failures: 100}")
+	lab.Edit("queue: play", "queue: play, circuit_breaker: {by: type, failures: 100}, "+
+		"concurrency_limit: {limit: 100, by: type}, rate_limit: {limit: 1000, by: type}")
 	chat := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	t.Cleanup(chat.Close)
 	lab.Append("\nnotify: {url: '" + chat.URL + "'}\n")

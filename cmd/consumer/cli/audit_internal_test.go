@@ -14,6 +14,7 @@ import (
 var changing = []string{
 	"breakers close", "breakers open", "concurrency reset", "concurrency set", "db migrate", "dlq edit", "dlq purge", "dlq replay", "empty", "erase",
 	"hosts forget", "jobs cancel", "jobs edit", "jobs reschedule", "jobs retry", "jobs rm", "move", "notify silence", "pause", "reassign", "restart", "resume", "rewind",
+	"limits reset", "limits set",
 	"schedules create", "schedules pause", "schedules resume", "schedules rm", "schedules run", "schedules update",
 	"start", "stop", "topology apply", "workflows cancel", "workflows retry", "workflows rm", "workflows signal",
 }

@@ -18,7 +18,7 @@ func runnableCommands() map[string]*cobra.Command {
 	commands := map[string]*cobra.Command{}
 	eachCommand(stockCommands(), func(cmd *cobra.Command) {
 		name := app.CommandName(cmd)
-		isGroup := cmd.HasSubCommands() && name != "hosts"
+		isGroup := cmd.HasSubCommands() && name != "hosts" && name != "limits"
 		if !isGroup && !strings.HasPrefix(name, "completion") {
 			commands[name] = cmd
 		}
@@ -51,6 +51,9 @@ func TestAFlagHasOneDefinitionInAllCommands(t *testing.T) {
 		"timeout":  {2, "of a scan, or of a workflow"},
 		"watch":    {2, "refresh the numbers, or reload the code"},
 		"listen":   {2, "the demo has no config, and takes a free port"},
+
+		"concurrency": {2, "of a benchmark, or the limit of a key"},
+		"rate":        {2, "the pace of a command, or the limit of a key"},
 
 		"wait":         {2, "for jobs, or for a workflow"},
 		"wait-timeout": {2, "for jobs, or for a workflow"},

@@ -42,7 +42,7 @@ type Feature struct {
 	woken chan struct{} // capacity 1; wakes the recalls
 
 	mu      sync.Mutex
-	sources map[string]*Source // by process
+	sources map[string]*Source // The key is a process.
 }
 
 // New returns the feature of a program.

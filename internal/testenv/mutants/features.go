@@ -4,6 +4,11 @@ package main
 func featureMutants() []mutant {
 	return []mutant{
 		{
+			bug: "feature: hosts miss the changed limit of a key", file: "internal/feature/fleet/agent.go",
+			pkg: "./internal/ops/limits", test: "TestAKeysConcurrencyRisesAndFallsOnAllHosts",
+			old: "next.revision != a.known.revision {\n\t\ta.feature.Runner", new: "a.known.revision == \"\" {\n\t\ta.feature.Runner",
+		},
+		{
 			bug: "feature: a concurrency limit ignores other hosts", file: "internal/feature/concurrency/lua/sync.lua",
 			pkg: "./internal/feature/concurrency", test: "TestManyKeysShareThreeHosts",
 			old: "limit - taken - running - ahead", new: "limit - running - ahead",

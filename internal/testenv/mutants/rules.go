@@ -108,8 +108,8 @@ func ruleFaults() []mutant {
 		},
 		{
 			says: "rate", bug: "the rate is twice the limit", file: "internal/feature/ratelimit/ratelimit.go",
-			old: "time.Duration(limit.Limit)",
-			new: "time.Duration(2*limit.Limit)",
+			old: "interval := limit.Interval()",
+			new: "interval := limit.Interval() / 2",
 		},
 		{
 			says: "concurrency", bug: "an engine has one slot too many", file: "core/engine_runner.go",
@@ -118,8 +118,8 @@ func ruleFaults() []mutant {
 		},
 		{
 			says: "limit", bug: "the store grants one permit too many", file: "internal/feature/concurrency/limiter.go",
-			old: "sequence, l.Limit, updates",
-			new: "sequence, l.Limit+1, updates",
+			old: "u.limit = l.limitOf(k)",
+			new: "u.limit = l.limitOf(k) + 1",
 		},
 		{
 			says: "checkpoint", bug: "a job takes the checkpoint of any other", file: "internal/feature/checkpoint/key.go",

@@ -26,7 +26,7 @@ func limitsCommand(p *app.Program) *cobra.Command {
 	cmd.AddCommand(setLimitCommand(p), resetLimitCommand(p))
 	var query limits.Query
 	app.AddProcessFlag(cmd, &query.Process, app.AllByDefault)
-	cmd.Flags().StringVar(&query.Key, "key", "", "show only this key")
+	addKeyFlag(cmd, &query.Key)
 	app.AddLimitFlag(cmd, &query.Idle, limits.DefaultIdle, "idle keys of each limit; "+app.ZeroMeansAll)
 	output := app.AddOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -55,6 +55,10 @@ func limitsCommand(p *app.Program) *cobra.Command {
 		})
 	}
 	return cmd
+}
+
+func addKeyFlag(cmd *cobra.Command, key *string) {
+	cmd.Flags().StringVar(key, "key", "", "one job type, or one value of the limit's by")
 }
 
 func printLimits(w io.Writer, all []limits.Usage) {

@@ -52,7 +52,7 @@ func changeLimitCommand(p *app.Program, cmd *cobra.Command, change func(ctx cont
 	var query limits.Query
 	cmd.Args = app.NoArgs
 	app.AddProcessFlag(cmd, &query.Process, "")
-	cmd.Flags().StringVar(&query.Key, "key", "", "the job type, or the value that the limit's by selects")
+	addKeyFlag(cmd, &query.Key)
 	output := app.AddOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if query.Key == "" {
