@@ -47,5 +47,5 @@ func applyToJobs(ctx context.Context, c *Client, action manage.Action, s trackin
 	} else if c.queue != "" && c.queue != s.Process {
 		return tracking.ActionReport{}, fmt.Errorf("%w: the selection is in %s, but the client is in %s", tracking.ErrInvalid, s.Process, c.queue)
 	}
-	return readJobs(c, func(j *manage.Jobs) (tracking.ActionReport, error) { return j.Apply(ctx, action, s, options) })
+	return onJobs(c, func(j *manage.Jobs) (tracking.ActionReport, error) { return j.Apply(ctx, action, s, options) })
 }

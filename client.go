@@ -85,12 +85,26 @@ func (c *Client) Close() {
 }
 
 // useService runs call with a service that stays open meanwhile, also if the client's worker stops.
+// It refuses a client from WithTx, because a rollback would not undo what call changes.
 func useService(c *Client, call func(*wiring.Service) error) error {
+	if c.tx != nil {
+		return host.Errorf(ErrInvalid, "a transaction can only publish, cancel a job and submit a workflow: make this call without WithTx, after the commit")
+	}
 	service, err := wiring.ServiceOf(c)
 	if err != nil {
 		return err
 	}
 	return service.Use(func() error { return call(service) })
+}
+
+// withoutTx returns the client for a call that only reads, or that uses the transaction itself.
+func withoutTx(c *Client) *Client {
+	if c.tx == nil {
+		return c
+	}
+	plain := *c
+	plain.tx = nil
+	return &plain
 }
 
 // onService is useService for a call with a result.
@@ -102,7 +116,7 @@ func onService[T any](c *Client, call func(*wiring.Service) (T, error)) (result 
 	return result, err
 }
 
-// waitOnService is onService for a call that may block for long.
+// waitOnService is onService for a read that may block for long.
 func waitOnService[T any](ctx context.Context, c *Client, call func(context.Context, *wiring.Service) (T, error)) (result T, err error) {
 	service, err := wiring.ServiceOf(c)
 	if err != nil {

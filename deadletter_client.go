@@ -57,7 +57,7 @@ func (c *Client) DeadLetters(ctx context.Context, queue string, filter deadlette
 
 func yieldDeadLetters(ctx context.Context, c *Client, queue string, filter deadletter.Filter, yield func(*deadletter.Entry, error) bool) {
 	wanted := true
-	err := useDeadLetters(ctx, c, queue, filter, 0, func(letters *manage.DeadLetters) error {
+	err := useDeadLetters(ctx, withoutTx(c), queue, filter, 0, func(letters *manage.DeadLetters) error {
 		return letters.Select(ctx, filter, func(e *deadletter.Entry) error {
 			wanted = yield(e, nil)
 			if !wanted {

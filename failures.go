@@ -93,7 +93,7 @@ type ProcessFailures struct {
 // type and cause. It reads them on every call. A broker that is down makes the report partial
 // and is not an error. Without a config file, name the queues in query.Processes.
 func (c *Client) Failures(ctx context.Context, query FailureQuery) (FailureReport, error) {
-	return onService(c, func(service *wiring.Service) (FailureReport, error) {
+	return onService(withoutTx(c), func(service *wiring.Service) (FailureReport, error) {
 		report, err := causes.Failures(ctx, service, causes.FailureQuery(query), nil)
 		return failureReportOf(report), err
 	})

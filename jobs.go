@@ -34,29 +34,29 @@ func (c *Client) In(queue string) *Client {
 
 // Job returns the state, progress, result and attempts of a job, or [tracking.ErrNotFound].
 func (c *Client) Job(ctx context.Context, id string) (tracking.Job, error) {
-	return readJobs(c, func(j *manage.Jobs) (tracking.Job, error) { return j.Get(ctx, id) })
+	return onJobs(withoutTx(c), func(j *manage.Jobs) (tracking.Job, error) { return j.Get(ctx, id) })
 }
 
 // Jobs returns a page of jobs, newest first by default.
 func (c *Client) Jobs(ctx context.Context, query tracking.Query) (tracking.Page, error) {
-	return readJobs(c, func(j *manage.Jobs) (tracking.Page, error) { return j.Queries.List(ctx, query) })
+	return onJobs(withoutTx(c), func(j *manage.Jobs) (tracking.Page, error) { return j.Queries.List(ctx, query) })
 }
 
 // Counts returns the number of tracked jobs by state. An empty queue or type matches all. It is needed for
 // finished jobs, or those of one type. For the size of a queue, use [Client.Overview].
 func (c *Client) Counts(ctx context.Context, queue, jobType string) (map[tracking.State]int64, error) {
-	return readJobs(c, func(j *manage.Jobs) (map[tracking.State]int64, error) { return j.Queries.Counts(ctx, queue, jobType) })
+	return onJobs(withoutTx(c), func(j *manage.Jobs) (map[tracking.State]int64, error) { return j.Queries.Counts(ctx, queue, jobType) })
 }
 
 // Logs returns the log of a job, oldest line first.
 func (c *Client) Logs(ctx context.Context, id string) ([]tracking.LogLine, error) {
-	return readJobs(c, func(j *manage.Jobs) ([]tracking.LogLine, error) { return j.Logs(ctx, id) })
+	return onJobs(withoutTx(c), func(j *manage.Jobs) ([]tracking.LogLine, error) { return j.Logs(ctx, id) })
 }
 
 // Subscribe delivers the events of a job, a queue or all jobs until ctx ends. On the client of a
 // worker, the channel is also closed when Run returns.
 func (c *Client) Subscribe(ctx context.Context, filter tracking.EventFilter) (<-chan tracking.Event, error) {
-	return onService(c, func(service *wiring.Service) (<-chan tracking.Event, error) {
+	return onService(withoutTx(c), func(service *wiring.Service) (<-chan tracking.Event, error) {
 		jobs, err := manage.JobsOf(service)
 		if err != nil {
 			return nil, err
@@ -67,7 +67,7 @@ func (c *Client) Subscribe(ctx context.Context, filter tracking.EventFilter) (<-
 
 // Tracker returns the client's tracker, which has further reads.
 func (c *Client) Tracker() (*tracking.Tracker, error) {
-	return readJobs(c, func(j *manage.Jobs) (*tracking.Tracker, error) { return &tracking.Tracker{Reader: j.Queries}, nil })
+	return onJobs(withoutTx(c), func(j *manage.Jobs) (*tracking.Tracker, error) { return &tracking.Tracker{Reader: j.Queries}, nil })
 }
 
 // Wait blocks until a job has finished, and decodes its result into result unless that is
@@ -97,9 +97,12 @@ func (c *Client) Wait(ctx context.Context, id string, result any) error {
 }
 
 // Cancel discards a waiting or delayed job, or cancels the context of its running handler.
-// It returns [tracking.ErrWrongState] if the job has already finished.
+// It returns [tracking.ErrWrongState] if the job has already finished. With [Client.WithTx], it takes effect at the commit.
 func (c *Client) Cancel(ctx context.Context, id string) error {
-	return useJobs(c, func(j *manage.Jobs) error { return j.Cancel(ctx, id) })
+	if tx := joinedTx(c); tx != nil {
+		return useService(withoutTx(c), func(service *wiring.Service) error { return service.Inserts.CancelInTx(ctx, *tx, c.queue, id) })
+	}
+	return useJobs(withoutTx(c), func(j *manage.Jobs) error { return j.Cancel(ctx, id) })
 }
 
 // Retry runs a finished job again, or a delayed job now. The job keeps its id, and its checkpoint
@@ -142,9 +145,9 @@ func useJobs(c *Client, use func(*manage.Jobs) error) error {
 	})
 }
 
-func readJobs[T any](c *Client, read func(*manage.Jobs) (T, error)) (value T, err error) {
+func onJobs[T any](c *Client, use func(*manage.Jobs) (T, error)) (value T, err error) {
 	err = useJobs(c, func(j *manage.Jobs) error {
-		value, err = read(j)
+		value, err = use(j)
 		return err
 	})
 	return value, err

@@ -25,7 +25,7 @@ type KeyUsage struct {
 // BusiestKeys returns up to 50 keys of a queue's [ConcurrencyLimit] that have jobs, busiest first.
 // A key can take a second to appear. For a queue without that limit, the error matches errors.ErrUnsupported.
 func (c *Client) BusiestKeys(ctx context.Context, queue string) ([]KeyUsage, error) {
-	return onService(c, func(service *wiring.Service) ([]KeyUsage, error) {
+	return onService(withoutTx(c), func(service *wiring.Service) ([]KeyUsage, error) {
 		p, err := limits.Process(ctx, service, queue)
 		if err != nil {
 			return nil, err
@@ -68,7 +68,7 @@ func (c *Client) ResetKeyLimit(ctx context.Context, queue, key string) error {
 
 // KeyLimits returns all keys of a queue that have their own limits.
 func (c *Client) KeyLimits(ctx context.Context, queue string) (map[string]KeyLimit, error) {
-	return onService(c, func(service *wiring.Service) (map[string]KeyLimit, error) {
+	return onService(withoutTx(c), func(service *wiring.Service) (map[string]KeyLimit, error) {
 		p, err := limits.Process(ctx, service, queue)
 		if err != nil {
 			return nil, err

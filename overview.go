@@ -66,7 +66,7 @@ func queueOverviewOf(in observe.ProcessStats) QueueOverview {
 // file's processes that are enabled or that a host runs. Rates cover all workers that share the state store.
 // If a broker fails, the error comes with the result, whose Err fields say which queues it affects.
 func (c *Client) Overview(ctx context.Context, queues ...string) ([]QueueOverview, error) {
-	return onService(c, func(service *wiring.Service) ([]QueueOverview, error) {
+	return onService(withoutTx(c), func(service *wiring.Service) ([]QueueOverview, error) {
 		all, err := observe.Overview(ctx, service, queues)
 		return convertAll(all, queueOverviewOf), err
 	})
@@ -75,7 +75,7 @@ func (c *Client) Overview(ctx context.Context, queues ...string) ([]QueueOvervie
 // Stats returns the size of a queue. Numbers that the broker does not report are nil. Use it where you
 // poll often and need no rates or times, and otherwise [Client.Overview].
 func (c *Client) Stats(ctx context.Context, queue string) (core.QueueStats, error) {
-	return onService(c, func(service *wiring.Service) (core.QueueStats, error) {
+	return onService(withoutTx(c), func(service *wiring.Service) (core.QueueStats, error) {
 		return observe.Stats(ctx, service.Queues, queue)
 	})
 }

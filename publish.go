@@ -30,7 +30,7 @@ type Request struct {
 //
 // It is needed if the job type is known only at run time. Otherwise use [Definition.Publish], which checks the payload's type.
 func (c *Client) Publish(ctx context.Context, queue, jobType string, payload any, options ...PublishOption) (id string, err error) {
-	id, err = onService(c, func(service *wiring.Service) (string, error) {
+	id, err = onService(withoutTx(c), func(service *wiring.Service) (string, error) {
 		var ids [1]string
 		err := publish(ctx, c, service, queue, []Request{{jobType, payload, options}}, ids[:])
 		batch, isBatch := errors.AsType[*BatchError](err)
@@ -50,7 +50,7 @@ func (c *Client) Publish(ctx context.Context, queue, jobType string, payload any
 // [*BatchError] says which jobs were confirmed.
 func (c *Client) PublishBatch(ctx context.Context, queue string, requests []Request) (ids []string, err error) {
 	ids = make([]string, len(requests))
-	err = useService(c, func(service *wiring.Service) error { return publish(ctx, c, service, queue, requests, ids) })
+	err = useService(withoutTx(c), func(service *wiring.Service) error { return publish(ctx, c, service, queue, requests, ids) })
 	return ids, err
 }
 

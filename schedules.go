@@ -32,7 +32,7 @@ func (c *Client) SaveSchedule(ctx context.Context, entry Schedule) (ScheduleStat
 
 // Schedule returns one schedule of the client's config or of the state store.
 func (c *Client) Schedule(ctx context.Context, name string) (ScheduleStatus, error) {
-	return onService(c, func(s *wiring.Service) (ScheduleStatus, error) {
+	return onService(withoutTx(c), func(s *wiring.Service) (ScheduleStatus, error) {
 		found, err := s.Schedules.Get(ctx, name)
 		return scheduleStatusOf(found), err
 	})
@@ -41,7 +41,7 @@ func (c *Client) Schedule(ctx context.Context, name string) (ScheduleStatus, err
 // Schedules returns a page of the schedules of the client's config and of the state store.
 func (c *Client) Schedules(ctx context.Context, query ScheduleQuery) (SchedulePage, error) {
 	query.Process = cmp.Or(query.Process, c.queue)
-	return onService(c, func(s *wiring.Service) (SchedulePage, error) {
+	return onService(withoutTx(c), func(s *wiring.Service) (SchedulePage, error) {
 		page, err := s.Schedules.List(ctx, internalScheduleQuery(query))
 		return SchedulePage{Schedules: convertAll(page.Schedules, scheduleStatusOf), Next: page.Next}, err
 	})

@@ -15,13 +15,26 @@ import (
 	"github.com/goconsumer/consumer/internal/wiring"
 )
 
-// WithTx returns a client whose jobs are published if, and only if, tx commits. It inserts them
-// straight into a queue on PostgreSQL. For any other queue it writes them to the outbox table, from
-// which a relay publishes them. The client contacts no broker and needs no closing.
+// WithTx returns a client whose changes happen if, and only if, tx commits. It needs no closing.
+//
+// It inserts jobs straight into a queue on PostgreSQL. There it can also [Client.Cancel] and [Client.SubmitWorkflow],
+// and a duplicate of a unique job returns the first job's id and no error. For any other queue it writes jobs to
+// the outbox table, from which a relay publishes them. Every other change is [ErrInvalid], and reads do not see the transaction.
 //
 //	id, err := client.WithTx(postgres.Tx(tx)).Publish(ctx, "orders", "order.close", order)
 func (c *Client) WithTx(tx database.Tx) *Client {
-	return &Client{serviceHandle: c.serviceHandle, tx: &tx}
+	return &Client{serviceHandle: c.serviceHandle, tx: &tx, queue: c.queue}
+}
+
+// joinedTx returns the client's transaction, or nil. Under package consumertest it has no tables, so its changes are made at once.
+func joinedTx(c *Client) *database.Tx {
+	if c.tx == nil {
+		return nil
+	}
+	if service, err := wiring.ServiceOf(c); err == nil && service.TxRecorder != nil {
+		return nil
+	}
+	return c.tx
 }
 
 // FinishInTx ends the job of a handler inside tx, so that the handler's writes happen exactly once. If

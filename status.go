@@ -86,7 +86,7 @@ type Unchecked struct {
 // consumer status does. It returns within eight seconds. A server that is down is a problem in the
 // result, not an error.
 func (c *Client) Status(ctx context.Context) (StatusSummary, error) {
-	return onService(c, func(service *wiring.Service) (StatusSummary, error) {
+	return onService(withoutTx(c), func(service *wiring.Service) (StatusSummary, error) {
 		summary := webhook.Annotate(ctx, service.Stores, status.Check(ctx, service, nil))
 		return statusSummaryOf(summary), ctx.Err()
 	})

@@ -168,14 +168,12 @@ const unsetID = "\x00"
 // workflow is [ErrInvalid], [ErrUnknownProcess] or [ErrTooLarge], and nothing is published.
 //
 // After any other error the workflow may still run. The id is returned in that case too: submit
-// again with it, so that the workflow runs once.
+// again with it, so that the workflow runs once. With [Client.WithTx], it exists if and only if the transaction commits.
 //
 // The client logs a warning if a [WhenAlways] step lets a later step run after a rejection.
 func (c *Client) SubmitWorkflow(ctx context.Context, w Workflow) (id string, err error) {
-	if c.tx != nil {
-		return "", host.Errorf(ErrInvalid, "a workflow cannot be part of a transaction: publish a job whose handler submits it with a fixed id")
-	}
-	return onService(c, func(service *wiring.Service) (string, error) {
+	tx := joinedTx(c)
+	return onService(withoutTx(c), func(service *wiring.Service) (string, error) {
 		workflows, err := service.Workflows.Ready()
 		if err != nil {
 			return "", err
@@ -184,7 +182,11 @@ func (c *Client) SubmitWorkflow(ctx context.Context, w Workflow) (id string, err
 		if err != nil {
 			return "", err
 		}
-		id, _, err := workflows.Submitter.Submit(ctx, workflow.Definition{ID: w.ID, Name: w.Name, Timeout: w.Timeout, Retention: w.Retention, Steps: steps})
+		definition := workflow.Definition{ID: w.ID, Name: w.Name, Timeout: w.Timeout, Retention: w.Retention, Steps: steps}
+		if tx != nil {
+			return workflows.Submitter.SubmitInTx(ctx, *tx, definition)
+		}
+		id, _, err := workflows.Submitter.Submit(ctx, definition)
 		return id, err
 	})
 }

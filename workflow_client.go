@@ -11,7 +11,7 @@ import (
 
 // Workflow describes a workflow. An unknown id is tracking.ErrNotFound.
 func (c *Client) Workflow(ctx context.Context, id string) (WorkflowStatus, error) {
-	return onWorkflows(c, func(w *workflow.Workflows) (WorkflowStatus, error) {
+	return onWorkflows(withoutTx(c), func(w *workflow.Workflows) (WorkflowStatus, error) {
 		found, err := w.Read.Get(ctx, id)
 		return workflowStatusOf(found), err
 	})
@@ -32,7 +32,7 @@ func (c *Client) WaitWorkflow(ctx context.Context, id string) (WorkflowStatus, e
 
 // Workflows returns a page of the stored workflows, newest first.
 func (c *Client) Workflows(ctx context.Context, query WorkflowQuery) (WorkflowPage, error) {
-	return onWorkflows(c, func(w *workflow.Workflows) (WorkflowPage, error) {
+	return onWorkflows(withoutTx(c), func(w *workflow.Workflows) (WorkflowPage, error) {
 		page, err := w.Read.List(ctx, internalWorkflowQuery(query))
 		return workflowPageOf(page), err
 	})
@@ -40,7 +40,7 @@ func (c *Client) Workflows(ctx context.Context, query WorkflowQuery) (WorkflowPa
 
 // WorkflowSteps returns a page of a workflow's steps.
 func (c *Client) WorkflowSteps(ctx context.Context, id string, query StepQuery) (StepPage, error) {
-	return onWorkflows(c, func(w *workflow.Workflows) (StepPage, error) {
+	return onWorkflows(withoutTx(c), func(w *workflow.Workflows) (StepPage, error) {
 		page, err := w.Read.Steps(ctx, id, internalStepQuery(query))
 		return StepPage{Steps: convertAll(page.Steps, stepStatusOf), Next: page.Next}, err
 	})

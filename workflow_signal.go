@@ -57,9 +57,6 @@ func (e *SignalError) Unwrap() error { return tracking.ErrWrongState }
 // in another way, or the race of the step is lost, the error is a [*SignalError]. An unknown workflow
 // or step is tracking.ErrNotFound.
 func (c *Client) SignalWorkflow(ctx context.Context, id, step string, signal Signal) error {
-	if c.tx != nil {
-		return host.Errorf(ErrInvalid, "a signal cannot be part of a transaction: publish a job whose handler sends it")
-	}
 	result, err := signal.encodeResult()
 	if err != nil {
 		return host.Errorf(ErrInvalid, "encode the result: %w", err)

@@ -118,9 +118,6 @@ func TestInvalidWorkflowsPublishNothing(t *testing.T) {
 			t.Errorf("got %v, want %s", err, want)
 		}
 	}
-	if _, err := client.WithTx(consumertest.Tx()).SubmitWorkflow(t.Context(), consumer.Workflow{Steps: many("a", 1)}); !errors.Is(err, consumer.ErrInvalid) {
-		t.Errorf("in a transaction: %v", err)
-	}
 	if page, err := client.Workflows(t.Context(), consumer.WorkflowQuery{}); len(recorder.Jobs()) > 0 || len(page.Workflows) > 0 || err != nil {
 		t.Errorf("published %d jobs and stored %+v: %v", len(recorder.Jobs()), page, err)
 	}

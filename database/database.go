@@ -54,26 +54,44 @@ type Tx struct {
 	// Exec runs one statement in the transaction. It must pass the query to the SQL driver
 	// unchanged: the placeholders are $1, $2, … on PostgreSQL and ? on MySQL.
 	Exec func(ctx context.Context, query string, args ...any) error
+	// Query is Exec for a statement that returns one row with one text. Without it, the transaction cannot
+	// cancel a job, and a duplicate gets an id of its own, which leads to the first job.
+	Query func(ctx context.Context, query string, args ...any) (string, error)
 }
 
 // NewTx adapts a transaction of any database/sql driver.
 func NewTx(dialect Dialect, tx *sql.Tx) Tx {
-	return Tx{Dialect: dialect, Exec: func(ctx context.Context, query string, args ...any) error {
-		_, err := tx.ExecContext(ctx, query, args...)
-		return err
-	}}
+	return Tx{
+		Dialect: dialect,
+		Exec: func(ctx context.Context, query string, args ...any) error {
+			_, err := tx.ExecContext(ctx, query, args...)
+			return err
+		},
+		Query: func(ctx context.Context, query string, args ...any) (text string, err error) {
+			err = tx.QueryRowContext(ctx, query, args...).Scan(&text)
+			return text, err
+		},
+	}
 }
 
 // PgxTx adapts a pgx.Tx. Its parameter only lists methods, so that this package does not link pgx.
 // Commit keeps a pool or a connection from being passed by mistake.
-func PgxTx[Result any](tx interface {
+func PgxTx[Result any, Row interface{ Scan(dest ...any) error }](tx interface {
 	Exec(ctx context.Context, query string, args ...any) (Result, error)
+	QueryRow(ctx context.Context, query string, args ...any) Row
 	Commit(ctx context.Context) error
 }) Tx {
-	return Tx{Dialect: Postgres, Exec: func(ctx context.Context, query string, args ...any) error {
-		_, err := tx.Exec(ctx, query, args...)
-		return err
-	}}
+	return Tx{
+		Dialect: Postgres,
+		Exec: func(ctx context.Context, query string, args ...any) error {
+			_, err := tx.Exec(ctx, query, args...)
+			return err
+		},
+		Query: func(ctx context.Context, query string, args ...any) (text string, err error) {
+			err = tx.QueryRow(ctx, query, args...).Scan(&text)
+			return text, err
+		},
+	}
 }
 
 // Driver opens the databases of one dialect that a config file names.

@@ -10,9 +10,13 @@ import (
 // Inserter is implemented by drivers whose queues are tables, into which applications insert jobs in
 // their own transactions. No publish interceptor has seen such a job, so hosts review it afterwards.
 type Inserter interface {
-	// InsertPort returns a port that inserts into b's queue through exec. It does not connect.
-	InsertPort(b core.Binding, exec core.ExecFunc) (core.PublishPort, error)
-	// Unreviewed returns the positions of the selections that have a job. It may notice a job a moment late.
+	// Join does not connect.
+	Join(Tx) Transaction
+	// CarryOut passes a bounded batch of the oldest requests to apply, concurrently. It deletes those for which apply
+	// returns nil, and returns their number. Several hosts may get the same request.
+	CarryOut(ctx context.Context, filter RequestFilter, apply func(Request) error) (int, error)
+	// Unreviewed returns the positions of the selections that have a job. A request counts as a held job
+	// of its queue. It may notice either a moment late.
 	Unreviewed(ctx context.Context, selections []Selection) ([]int, error)
 	// Review passes a bounded batch of selected jobs to review, the oldest first. Hosts take turns, so
 	// it does nothing while another one reviews the queue.

@@ -25,6 +25,15 @@ func (s *Settings) Process(name string) (*config.Process, error) {
 	return nil, unknownProcess(cfg, name)
 }
 
+// KnownProcesses returns those of the config, and the undeclared ones that the program has used.
+func (s *Settings) KnownProcesses() []*config.Process {
+	known := slices.Clone(s.Config().Processes)
+	for _, process := range s.undeclared.Range {
+		known = append(known, process.(*config.Process))
+	}
+	return known
+}
+
 // Pick returns the named processes, or all enabled ones if names is nil. An unsupported
 // setting is a config.Errors in these processes, and a logged warning in the others.
 func Pick(cfg *config.Config, names []string, logger *slog.Logger) ([]*config.Process, error) {

@@ -91,7 +91,8 @@ func findMissingMigration(ctx context.Context, db DB, tx *Tx, part Part) (proble
 		return err.Error(), nil
 	}
 	for _, m := range missing {
-		if m.part == part {
+		isNeeded := m.part == part || (m.part == Queues && part == Tracking) // Its store reads consumer_job_requests.
+		if isNeeded {
 			problem = strings.TrimSpace("the schema "+db.Schema()) + " lacks the migration " + m.Name + ": " + migrateAdvice
 			advice := searchPathAdvice(ctx, db, tx)
 			if advice != "" {

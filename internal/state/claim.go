@@ -68,6 +68,15 @@ func (l *Leases) Forget(ctx context.Context, claims ...Claim) error {
 	return l.store.forget(ctx, claims...)
 }
 
+// DoneBy returns the job that has marked a key done, or "". It leases nothing.
+func (s *Store) DoneBy(ctx context.Context, key string) (jobID string, err error) {
+	statuses, err := s.Acquire(ctx, LeaseTime, Claim{Key: key, Owner: NewOwner(), onlyReads: true})
+	if err != nil {
+		return "", err
+	}
+	return statuses[0].JobID, nil
+}
+
 // TakeTurn reports whether this host is to do some upkeep for the fleet, which the others then leave alone for a time.
 // Hosts that cannot have the lease work side by side, because upkeep may be what frees a full store.
 func (s *Store) TakeTurn(ctx context.Context, upkeep, owner string, length time.Duration) bool {

@@ -140,19 +140,20 @@ func Build(cfg *config.Config, opts Options) (*Service, error) {
 	s.Waiting = waiting.New(waiting.Deps{Settings: s.Settings, Connections: s.Connections, Stores: s.Stores, Tracker: s.Tracker})
 	s.KeyLimits = keylimit.New(keylimit.Deps{Settings: s.Settings, Stores: s.Stores, Runner: s.Runner, Fleet: s.Fleet, Waiting: s.Waiting})
 	s.Concurrency = concurrency.New(concurrency.Deps{Settings: s.Settings, Stores: s.Stores, Queues: s.Queues, Waiting: s.Waiting, KeyLimits: s.KeyLimits})
+	s.Inserts = inserts.New(inserts.Deps{
+		Settings: s.Settings, Connections: s.Connections, Publishers: s.Publishers, Features: s.Features,
+		Tracking: s.Tracking, Unique: s.Unique, Tracker: s.Tracker,
+	})
 	s.Workflows = workflow.New(workflow.Deps{
 		Settings: s.Settings, Stores: s.Stores, Publishers: s.Publishers, Queues: s.Queues,
-		Fleet: s.Fleet, Reconciler: s.Reconciler, Tracing: s.Tracing, Idempotency: s.Idempotency, Tracker: s.Tracker,
+		Fleet: s.Fleet, Reconciler: s.Reconciler, Tracing: s.Tracing, Inserts: s.Inserts, Idempotency: s.Idempotency, Tracker: s.Tracker,
 	})
 	s.Checkpoints = checkpoint.New(checkpoint.Deps{Settings: s.Settings, Stores: s.Stores})
 	s.Databases = databases.New(databases.Deps{Settings: s.Settings, Connections: s.Connections}, opts.Databases)
 	s.History = history.New(history.Deps{Settings: s.Settings, Stores: s.Stores, Queues: s.Queues, Runner: s.Runner})
 	s.Outbox = outbox.New(outbox.Deps{
-		Settings: s.Settings, Connections: s.Connections, Publishers: s.Publishers, Databases: s.Databases,
+		Settings: s.Settings, Inserts: s.Inserts, Publishers: s.Publishers, Databases: s.Databases,
 		History: s.History, Tracing: s.Tracing, Tracker: s.Tracker,
-	})
-	s.Inserts = inserts.New(inserts.Deps{
-		Settings: s.Settings, Connections: s.Connections, Publishers: s.Publishers, Features: s.Features, Tracker: s.Tracker,
 	})
 	s.Schedules = schedule.New(schedule.Deps{
 		Settings: s.Settings, Connections: s.Connections, Stores: s.Stores, Publishers: s.Publishers, Runner: s.Runner, Fleet: s.Fleet,

@@ -10,13 +10,12 @@ import (
 
 var _ brokerops.Inserter = (*Driver)(nil)
 
-// InsertPort implements brokerops.Inserter.
-func (d *Driver) InsertPort(b core.Binding, exec core.ExecFunc) (core.PublishPort, error) {
-	_, err := d.resolve(b)
-	if err != nil {
-		return nil, err
-	}
-	return publish.NewInsertPort(dbOf(d), b.Queue, exec), nil
+// Join implements brokerops.Inserter.
+func (d *Driver) Join(tx brokerops.Tx) brokerops.Transaction {
+	return publish.Transaction{DB: dbOf(d), Tx: tx, Check: func(b core.Binding) error {
+		_, err := d.resolve(b)
+		return err
+	}}
 }
 
 // OpenPublisher returns a publisher for b's queue. It connects on the first Publish.

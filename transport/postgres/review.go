@@ -18,3 +18,8 @@ func (d *Driver) Review(ctx context.Context, s brokerops.Selection, visit func(b
 func (d *Driver) Unreviewed(ctx context.Context, selections []brokerops.Selection) (positions []int, err error) {
 	return d.unreviewed.(*review.Search).Find(ctx, dbOf(d), selections)
 }
+
+// CarryOut implements brokerops.Inserter.
+func (d *Driver) CarryOut(ctx context.Context, filter brokerops.RequestFilter, apply func(brokerops.Request) error) (int, error) {
+	return review.CarryOut(ctx, dbOf(d), filter, apply)
+}

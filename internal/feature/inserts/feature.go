@@ -1,5 +1,5 @@
 // Package inserts applies unique keys, debounce and tracking to the jobs that applications insert
-// straight into a queue's table; see brokerops.Inserter.
+// straight into a queue's table; see brokerops.Inserter. It also carries out the cancellations and workflows of their transactions.
 package inserts
 
 import (
@@ -15,6 +15,7 @@ import (
 	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
+	"github.com/goconsumer/consumer/internal/feature/unique"
 	"github.com/goconsumer/consumer/internal/host"
 )
 
@@ -26,6 +27,7 @@ type Deps struct {
 	*host.Settings
 	Connections interface {
 		InserterOf(*config.Process) brokerops.Inserter
+		OpenInserter(*config.Process) (brokerops.Inserter, error)
 	}
 	Publishers interface {
 		CheckOptions(*config.Process, core.Outgoing) error
@@ -34,15 +36,26 @@ type Deps struct {
 	Features interface {
 		Extensions(*config.Process) []core.Extension
 	}
+	Tracking interface {
+		CheckWorkers(ctx context.Context, process string) error
+	}
+	Unique *unique.Feature
 	// Tracker is nil if tracking is off.
 	Tracker *track.Tracker
 }
 
 // Feature gives the jobs that SQL has inserted their records and keys.
-type Feature struct{ Deps }
+type Feature struct {
+	Deps
+	appliers map[brokerops.RequestKind]func(ctx context.Context, body []byte) error
+}
 
 // New returns the feature of a program.
-func New(deps Deps) *Feature { return &Feature{Deps: deps} }
+func New(deps Deps) *Feature {
+	f := &Feature{Deps: deps, appliers: map[brokerops.RequestKind]func(context.Context, []byte) error{}}
+	f.Accept(brokerops.CancelRequest, f.applyCancellation)
+	return f
+}
 
 // Attachment reviews the inserted jobs of all processes of a host's config.
 func (f *Feature) Attachment() host.Attachment {
@@ -97,28 +110,37 @@ func (f *Feature) follow(ctx context.Context, calls *retries, processes []*confi
 	})
 	for _, position := range found {
 		selection := selections[position]
+		if selection.Held {
+			queue := selection.Binding.Queue
+			calls.try(ctx, subject{transport: name, requestsOf: queue}, func(ctx context.Context) error {
+				n, err := f.carryOutSome(ctx, driver, brokerops.RequestFilter{Queue: queue, InTurns: true})
+				busy = busy || n > 0
+				return err
+			})
+		}
 		calls.try(ctx, subject{transport: name, process: selection.Binding.Process, held: selection.Held}, func(ctx context.Context) error {
-			err := f.review(ctx, driver, selection)
-			busy = busy || err == nil
+			hasReviewed, err := f.review(ctx, driver, selection)
+			busy = busy || hasReviewed
 			return err
 		})
 	}
 	return busy
 }
 
-func (f *Feature) review(ctx context.Context, driver brokerops.Inserter, s brokerops.Selection) error {
+func (f *Feature) review(ctx context.Context, driver brokerops.Inserter, s brokerops.Selection) (hasReviewed bool, err error) {
 	process, err := f.Process(s.Binding.Process)
 	if errors.Is(err, host.ErrUnknownProcess) { // a reload has removed it
-		return nil
+		return false, nil
 	}
 	if err == nil {
 		err = driver.Review(ctx, s, func(batch brokerops.Review) error {
 			r := &review{feature: f, tracker: f.Tracker, process: process, batch: batch, held: s.Held}
+			hasReviewed = true
 			return r.run(ctx)
 		})
 	}
 	if err != nil {
-		return fmt.Errorf("process %s: %w", s.Binding.Process, err)
+		return false, fmt.Errorf("process %s: %w", s.Binding.Process, err)
 	}
-	return nil
+	return hasReviewed, nil
 }

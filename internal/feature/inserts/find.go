@@ -18,7 +18,10 @@ const findTimeout = 3 * time.Second
 func (f *Feature) ReviewJobs(ctx context.Context, tracker *track.Tracker, only string, ids ...string) (found bool) {
 	ctx, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
-	for _, process := range f.Config().Processes {
+	for _, id := range ids {
+		f.ApplyCancellations(ctx, id)
+	}
+	for _, process := range f.KnownProcesses() {
 		isOtherProcess := only != "" && only != process.Name
 		if isOtherProcess || f.Connections.InserterOf(process) == nil {
 			continue
@@ -35,6 +38,25 @@ func (f *Feature) ReviewJobs(ctx context.Context, tracker *track.Tracker, only s
 	return found
 }
 
+// ApplyCancellations is CarryOut for the cancellations of a job id.
+func (f *Feature) ApplyCancellations(ctx context.Context, id string) {
+	if id != "" {
+		f.CarryOut(ctx, brokerops.CancelRequest, id)
+	}
+}
+
+// FirstOf returns the id of the job in whose favour a review has dropped an inserted one. It returns "" for any other
+// id, and while the state store fails.
+func (f *Feature) FirstOf(ctx context.Context, id string) string {
+	if len(f.oneOfEachTransport()) == 0 {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, findTimeout)
+	defer cancel()
+	first, _ := f.Unique.FirstOf(ctx, id)
+	return first
+}
+
 // reviewAllTimeout ends ReviewAll while applications insert faster than it reviews.
 const reviewAllTimeout = time.Minute
 
@@ -42,7 +64,8 @@ const reviewAllTimeout = time.Minute
 func (f *Feature) ReviewAll(ctx context.Context, tracker *track.Tracker, only string) {
 	ctx, cancel := context.WithTimeout(ctx, reviewAllTimeout)
 	defer cancel()
-	for _, process := range f.Config().Processes {
+	f.CarryOut(ctx, brokerops.CancelRequest, "")
+	for _, process := range f.KnownProcesses() {
 		isOtherProcess := only != "" && only != process.Name
 		if isOtherProcess || f.Connections.InserterOf(process) == nil {
 			continue

@@ -24,10 +24,10 @@ type retries struct {
 	failures map[subject]*failure
 }
 
-// subject is a transport, or the held or other jobs of one of its processes.
+// subject is a transport, the held or other jobs of one of its processes, or the requests of a queue.
 type subject struct {
-	transport, process string
-	held               bool
+	transport, process, requestsOf string
+	held                           bool
 }
 
 type failure struct {

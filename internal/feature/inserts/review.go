@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -12,7 +13,6 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/feature/unique"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/transport"
 )
 
 // review is one batch of a process's inserted jobs.
@@ -36,8 +36,12 @@ type review struct {
 func (r *review) run(ctx context.Context) error {
 	r.positions = map[string]int{}
 	r.ids = map[string]bool{}
+	jobs, cancelled, err := r.read(ctx)
+	if err != nil {
+		return err
+	}
 	for i, stored := range r.batch.Jobs() {
-		if !r.add(ctx, i, stored) {
+		if !r.add(ctx, i, jobs[i], stored.Due, cancelled[jobs[i]]) {
 			break
 		}
 	}
@@ -51,19 +55,47 @@ func (r *review) run(ctx context.Context) error {
 	return errors.Join(failed, r.batch.Drop(ctx, duplicates), r.batch.Pass(ctx, r.unchanged))
 }
 
+// read parses the batch. A job is nil if the decision about it is left to its worker.
+//
+// It first carries out the queue's cancellations. A transaction may have cancelled a job and then published another
+// with its unique key, and has committed both before the batch was read.
+func (r *review) read(ctx context.Context) (jobs []*core.Job, cancelled map[*core.Job]bool, err error) {
+	for _, stored := range r.batch.Jobs() {
+		job, err := r.process.Parser().Parse(ctx, stored.Delivery())
+		if err != nil || job.Type == core.TypeUndecoded {
+			job = nil
+		}
+		jobs = append(jobs, job)
+	}
+	if r.tracker == nil || !r.feature.hasRecordsBeside(r.process) {
+		return jobs, nil, nil
+	}
+	requests := brokerops.RequestFilter{Queue: r.process.Queue, Kind: brokerops.CancelRequest}
+	if err := r.feature.carryOutAll(ctx, r.feature.Connections.InserterOf(r.process), requests); err != nil {
+		return nil, nil, err
+	}
+	parsed := slices.DeleteFunc(slices.Clone(jobs), func(job *core.Job) bool { return job == nil })
+	answers, err := r.tracker.Queries.AreCancelled(ctx, r.process.Name, parsed)
+	cancelled = map[*core.Job]bool{}
+	for i, job := range parsed {
+		cancelled[job] = answers[i]
+	}
+	return jobs, cancelled, err
+}
+
 // add decides what a job needs. It returns false if the job must wait for the next batch.
-func (r *review) add(ctx context.Context, position int, stored transport.StoredJob) bool {
-	job, err := r.process.Parser().Parse(ctx, stored.Delivery())
-	if err != nil || job.Type == core.TypeUndecoded { // the decision is left to the job's worker
+func (r *review) add(ctx context.Context, position int, job *core.Job, due time.Time, isCancelled bool) bool {
+	if job == nil {
 		r.unchanged = append(r.unchanged, position)
 		return true
 	}
 	r.ids[job.ID] = true
 	out := core.Outgoing{Job: job}
-	if !stored.Due.IsZero() {
-		out.Delay = max(time.Until(stored.Due), 0)
+	if !due.IsZero() {
+		out.Delay = max(time.Until(due), 0)
 	}
-	if !r.needsPublish(job) || !r.isPublishable(out) {
+	// A cancelled job must take no key, and keep the identity by which its worker drops it.
+	if isCancelled || !r.needsPublish(job) || !r.isPublishable(out) {
 		r.unchanged = append(r.unchanged, position)
 		if r.tracker != nil {
 			r.tracker.Recorder.Published(ctx, r.process.Name, out)
@@ -96,17 +128,25 @@ func (r *review) isPublishable(out core.Outgoing) bool {
 
 func (r *review) publish(ctx context.Context) (duplicates []int, failed error) {
 	publisher := r.feature.Publishers.PublisherThrough(r.process, r, r.feature.Features.Extensions(r.process))
+	var dropped []unique.Dropped
 	for i, err := range publisher.PublishBatch(ctx, r.publishes) {
 		id := r.publishes[i].Job.ID
+		duplicate, isDuplicate := errors.AsType[*unique.DuplicateError](err)
 		switch {
-		case errors.Is(err, unique.ErrDuplicate):
+		case isDuplicate:
 			r.feature.Logger().Info("inserts.duplicate", "process", r.process.Name, "jobId", id, "error", err.Error())
 			duplicates = append(duplicates, r.positions[id])
+			if r.tracker != nil && duplicate.JobID != id {
+				dropped = append(dropped, unique.Dropped{Outgoing: r.publishes[i], FirstID: duplicate.JobID})
+			}
 		case errors.Is(err, core.ErrTooLarge): // the members that the interceptors have added made it too large
 			r.unchanged = append(r.unchanged, r.positions[id])
 		case !errors.Is(err, core.ErrNotSent) && !errors.Is(err, core.ErrStale):
 			failed = cmp.Or(failed, err)
 		}
+	}
+	if err := r.feature.Unique.NoteDropped(ctx, r.process, dropped); err != nil {
+		return nil, errors.Join(failed, err)
 	}
 	return duplicates, failed
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/database"
 	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/databases"
@@ -20,8 +21,8 @@ const unknownGrace = time.Hour
 // Deps are the parts of a program that the feature uses.
 type Deps struct {
 	*host.Settings
-	Connections interface {
-		OpenInserter(*config.Process) (brokerops.Inserter, error)
+	Inserts interface {
+		Join(database.Tx, *config.Process) (brokerops.Transaction, error)
 	}
 	Publishers interface {
 		Forward(ctx context.Context, process string, jobs []core.Outgoing) []error

@@ -9,9 +9,11 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/database"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/base/warn"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/idempotency"
@@ -73,6 +75,11 @@ type Deps struct {
 	Tracing interface {
 		StartWorkflow(ctx context.Context, id string, name string) (map[string]string, func())
 	}
+	Inserts interface {
+		Accept(brokerops.RequestKind, func(ctx context.Context, body []byte) error)
+		CarryOut(ctx context.Context, kind brokerops.RequestKind, subject string)
+		Join(database.Tx, *config.Process) (brokerops.Transaction, error)
+	}
 	Idempotency *idempotency.Feature
 	// Tracker is nil if tracking is off.
 	Tracker *track.Tracker
@@ -86,6 +93,7 @@ func New(deps Deps) *Workflows {
 	w.poller = &poller{source: s, driver: w.driver, changed: make(chan struct{}, 1)}
 	w.poller.watched.Store(new([]string))
 	w.Submitter = &Submitter{source: s, read: w.Read, driver: w.driver, poller: w.poller, warnings: warn.New(deps.Logger())}
+	deps.Inserts.Accept(brokerops.WorkflowRequest, w.Submitter.applyRequest)
 	return w
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/wait"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/access"
@@ -28,7 +29,7 @@ func notFound(id string) error {
 	return host.Errorf(tracking.ErrNotFound, "no workflow has the id %s", model.Quote(id))
 }
 
-// Reader answers questions about workflows. It changes no data.
+// Reader answers questions about workflows. It changes no data, but first stores the workflows that transactions have committed.
 type Reader struct{ *source }
 
 func (r *Reader) header(ctx context.Context, id string) (*model.Header, error) {
@@ -40,6 +41,11 @@ func (r *Reader) header(ctx context.Context, id string) (*model.Header, error) {
 		return nil, err
 	}
 	h, err := st.Header(ctx, id)
+	if err == nil && h == nil {
+		// The second read does not depend on the result, because a host may have stored it and deleted its request meanwhile.
+		r.Inserts.CarryOut(ctx, brokerops.WorkflowRequest, id)
+		h, err = st.Header(ctx, id)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -110,6 +116,9 @@ func (r *Reader) List(ctx context.Context, q model.Query) (model.Page, error) {
 	st, err := r.open()
 	if err != nil {
 		return model.Page{}, err
+	}
+	if q.Cursor == "" {
+		r.Inserts.CarryOut(ctx, brokerops.WorkflowRequest, "")
 	}
 	if q.Where != "" {
 		return r.listWhere(ctx, q)

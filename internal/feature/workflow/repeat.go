@@ -13,22 +13,22 @@ import (
 
 // checkRepeat accepts a submission whose id is taken, if the stored workflow has the same name and the same graph of
 // job types and processes. Payloads are not compared: a repeat may have a new time or ciphertext in them.
-func (sub *Submitter) checkRepeat(ctx context.Context, id, name string, steps []prepared) error {
+func (sub *Submitter) checkRepeat(ctx context.Context, s submission) error {
 	st, err := sub.open()
 	if err != nil {
 		return err
 	}
-	h, err := st.Header(ctx, id)
+	h, err := st.Header(ctx, s.ID)
 	isSame := false
-	if h != nil && h.Name == name && h.Counts.Total >= len(steps) {
-		isSame, err = sub.hasSteps(ctx, h, steps)
+	if h != nil && h.Name == s.Info.Name && h.Counts.Total >= len(s.steps) {
+		isSame, err = sub.hasSteps(ctx, h, s.steps)
 	}
 	wasDeleted := errors.Is(err, model.ErrJustDeleted) || (err == nil && h == nil)
 	switch {
 	case wasDeleted:
-		return host.Errorf(core.ErrUnavailable, "the workflow with the id %s was deleted during the submission: submit it again", model.Quote(id))
+		return host.Errorf(core.ErrUnavailable, "the workflow with the id %s was deleted during the submission: submit it again", model.Quote(s.ID))
 	case err == nil && !isSame:
-		return host.Errorf(tracking.ErrWrongState, "the id %s is taken by a workflow with another name or other steps: choose another id", model.Quote(id))
+		return host.Errorf(tracking.ErrWrongState, "the id %s is taken by a workflow with another name or other steps: choose another id", model.Quote(s.ID))
 	}
 	return err
 }

@@ -38,66 +38,93 @@ type Submitter struct {
 // with tracking.ErrWrongState if that workflow has another definition.
 // Once the workflow is stored there is no error, because hosts publish what is left.
 func (sub *Submitter) Submit(ctx context.Context, d Definition) (id string, created bool, err error) {
-	err = sub.intercept(ctx, d.Steps, func(ctx context.Context, steps []Step) (err error) {
-		d.Steps = steps
-		id, created, err = sub.submitDefinition(ctx, d)
+	return sub.check(ctx, d, sub.store)
+}
+
+// submission is a checked workflow.
+type submission struct {
+	model.Submission
+	run   string
+	steps []prepared
+}
+
+// check passes a valid workflow to store, inside the publish middleware and the workflow's span.
+func (sub *Submitter) check(ctx context.Context, d Definition, store func(context.Context, submission) (created bool, err error)) (id string, created bool, err error) {
+	err = sub.intercept(ctx, d.Steps, func(ctx context.Context, steps []Step) error {
+		h, retention, err := sub.newHeader(d)
+		if err != nil {
+			return err
+		}
+		trace, endSpan := sub.Tracing.StartWorkflow(ctx, h.ID, d.Name)
+		defer endSpan()
+		h.Trace = trace
+		ordered, outside, err := sub.prepare(h, steps)
+		if err == nil && len(outside) > 0 {
+			err = unknownNeed(outside, steps)
+		}
+		if err != nil {
+			return err
+		}
+		id = h.ID
+		sub.logWarningsOf(id, steps)
+		settings := model.Submission{ID: id, Info: model.Info{Name: d.Name, Trace: trace}, Timeout: h.Timeout, Retention: retention}
+		created, err = store(ctx, submission{Submission: settings, run: h.Run, steps: ordered})
 		return err
 	})
 	return id, created, err
 }
 
-func (sub *Submitter) submitDefinition(ctx context.Context, d Definition) (id string, created bool, err error) {
+func (sub *Submitter) newHeader(d Definition) (h *model.Header, retention time.Duration, err error) {
 	defaults := sub.Config().Workflows
-	id = cmp.Or(d.ID, "workflow"+strings.TrimPrefix(jobid.New(), "job"))
-	h := &model.Header{Status: model.Status{ID: id}, Run: newRun(), Timeout: cmp.Or(d.Timeout, defaults.Timeout, config.DefaultWorkflowTimeout)}
-	retention := cmp.Or(d.Retention, defaults.Retention, config.DefaultWorkflowRetention)
+	id := cmp.Or(d.ID, "workflow"+strings.TrimPrefix(jobid.New(), "job"))
+	h = &model.Header{Status: model.Status{ID: id}, Run: newRun(), Timeout: cmp.Or(d.Timeout, defaults.Timeout, config.DefaultWorkflowTimeout)}
+	retention = cmp.Or(d.Retention, defaults.Retention, config.DefaultWorkflowRetention)
 	if err := cmp.Or(checkName("the id", id), jobrequest.CheckID(id), checkName("the name", cmp.Or(d.Name, id))); err != nil {
-		return "", false, invalid("%w", err)
+		return nil, 0, invalid("%w", err)
 	}
 	if min(h.Timeout, retention) < time.Millisecond || max(h.Timeout, retention) > maxDuration {
-		return "", false, invalid("the timeout and the retention must be between 1 ms and 10 years")
+		return nil, 0, invalid("the timeout and the retention must be between 1 ms and 10 years")
 	}
-	trace, endSpan := sub.Tracing.StartWorkflow(ctx, id, d.Name)
-	defer endSpan()
-	h.Trace = trace
-	steps, outside, err := sub.prepare(h, d.Steps)
-	if err == nil && len(outside) > 0 {
-		err = unknownNeed(outside, d.Steps)
-	}
-	if err != nil {
-		return "", false, err
-	}
-	sub.logWarningsOf(id, d.Steps)
-	e, err := sub.submit(ctx, h, steps, model.Submission{ID: id, Info: model.Info{Name: d.Name, Trace: trace}, Timeout: h.Timeout, Retention: retention})
+	return h, retention, nil
+}
+
+// store writes a workflow and publishes its first steps.
+func (sub *Submitter) store(ctx context.Context, s submission) (created bool, err error) {
+	e, err := sub.write(ctx, s)
 	sub.poller.noteUse()
 	switch {
 	case err != nil:
-		return id, false, err
+		return false, err
 	case e.Refused() == model.RefusedExists:
-		return id, false, sub.checkRepeat(ctx, id, d.Name, steps)
+		return false, sub.checkRepeat(ctx, s)
 	case e.Refused() != "":
-		return id, false, host.Errorf(core.ErrUnavailable, "the submission stalled for a minute and was deleted: submit it again")
+		return false, host.Errorf(core.ErrUnavailable, "the submission stalled for a minute and was deleted: submit it again")
 	}
 	sub.driver.drive(ctx, e)
-	return id, true, nil
+	return true, nil
 }
 
-// submit stores the steps of a new workflow. If the store is full, it first deletes finished ones.
-func (sub *Submitter) submit(ctx context.Context, h *model.Header, steps []prepared, submission model.Submission) (model.Effects, error) {
+// write stores the steps of a new workflow. If the store is full, it first deletes finished ones.
+func (sub *Submitter) write(ctx context.Context, s submission) (model.Effects, error) {
 	st, err := sub.open()
 	if err != nil {
 		return model.Effects{}, err
 	}
-	for _, step := range steps {
-		if !step.IsSignal() && !slices.Contains(submission.Processes, step.Process) {
-			submission.Processes = append(submission.Processes, step.Process)
-		}
-	}
-	e, err := write(ctx, st, model.Addition{Run: h.Run, Submission: new(submission)}, steps, map[string]int{})
+	s.Processes = processesOf(s.steps)
+	e, err := write(ctx, st, model.Addition{Run: s.run, Submission: new(s.Submission)}, s.steps, map[string]int{})
 	if state.IsFull(err) && sub.driver.evict(ctx, st) > 0 {
-		return write(ctx, st, model.Addition{Run: h.Run, Submission: new(submission)}, steps, map[string]int{})
+		return write(ctx, st, model.Addition{Run: s.run, Submission: new(s.Submission)}, s.steps, map[string]int{})
 	}
 	return e, err
+}
+
+func processesOf(steps []prepared) (names []string) {
+	for _, step := range steps {
+		if !step.IsSignal() && !slices.Contains(names, step.Process) {
+			names = append(names, step.Process)
+		}
+	}
+	return names
 }
 
 func newRun() string {

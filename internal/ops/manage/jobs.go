@@ -69,6 +69,7 @@ func (j *Jobs) Retry(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
+	id = job.ID
 	if job.BlocksKey() {
 		return j.resume(ctx, id, 0)
 	}
@@ -186,6 +187,7 @@ type subscribersError interface {
 }
 
 func (j *Jobs) remove(ctx context.Context, id string, e *erasure) error {
+	id = j.identify(ctx, id)
 	if err := j.recordUnseen(ctx, j.process, id); err != nil {
 		return err
 	}
@@ -209,7 +211,6 @@ func (j *Jobs) remove(ctx context.Context, id string, e *erasure) error {
 }
 
 func (j *Jobs) removeOnce(ctx context.Context, id string, e *erasure) error {
-	j.service.Inserts.ReviewJobs(ctx, j.Tracker, j.process, id)
 	ref, err := j.Actions.RefOf(ctx, id)
 	if err != nil {
 		return err

@@ -10,28 +10,39 @@ import (
 	"github.com/goconsumer/consumer/tracking"
 )
 
-// A job that a plain INSERT has committed has no record until its review. These operations fall back to the
-// row in its queue.
+// A job that a transaction has committed may have no record until its review, and none at all if that finds it to be a
+// duplicate. These operations fall back to the row in its queue, and then to the first job.
+
+// identify reviews any inserted job with the id, which writes its record. It returns the id of the job that is meant.
+func (j *Jobs) identify(ctx context.Context, id string) string {
+	j.service.Inserts.ReviewJobs(ctx, j.Tracker, j.process, id)
+	if _, err := j.Queries.Get(ctx, id); !errors.Is(err, tracking.ErrNotFound) {
+		return id
+	}
+	return cmp.Or(j.service.Inserts.FirstOf(ctx, id), id)
+}
 
 // Get is Queries.Get. A finished job may have been inserted again.
 func (j *Jobs) Get(ctx context.Context, id string) (tracking.Job, error) {
+	j.service.Inserts.ApplyCancellations(ctx, id)
 	job, err := j.Queries.Get(ctx, id)
-	mayBeInserted := errors.Is(err, tracking.ErrNotFound) || job.State.Finished()
-	if mayBeInserted && j.service.Inserts.ReviewJobs(ctx, j.Tracker, cmp.Or(job.Process, j.process), id) {
+	switch {
+	case errors.Is(err, tracking.ErrNotFound):
+		job, err = j.Queries.Get(ctx, j.identify(ctx, id))
+	case job.State.Finished() && j.service.Inserts.ReviewJobs(ctx, j.Tracker, job.Process, id):
 		job, err = j.Queries.Get(ctx, id)
 	}
 	return withStoredCheckpoint(ctx, j.service.Checkpoints, job), err
 }
 
-// Resolve is Queries.Resolve. It first reviews any inserted job with the id, which writes the record of that job.
+// Resolve is Queries.Resolve.
 func (j *Jobs) Resolve(ctx context.Context, id string) (track.Resolved, error) {
-	j.service.Inserts.ReviewJobs(ctx, j.Tracker, j.process, id)
-	return j.Queries.Resolve(ctx, id)
+	return j.Queries.Resolve(ctx, j.identify(ctx, id))
 }
 
 // Cancel is Actions.Cancel.
 func (j *Jobs) Cancel(ctx context.Context, id string) error {
-	j.service.Inserts.ReviewJobs(ctx, j.Tracker, j.process, id)
+	id = j.identify(ctx, id)
 	if err := j.recordUnseen(ctx, j.process, id); err != nil {
 		return err
 	}
@@ -48,16 +59,23 @@ func (j *Jobs) Cancel(ctx context.Context, id string) error {
 // Logs is Queries.Logs.
 func (j *Jobs) Logs(ctx context.Context, id string) ([]tracking.LogLine, error) {
 	lines, err := j.Queries.Logs(ctx, id)
-	if errors.Is(err, tracking.ErrNotFound) && j.service.Inserts.ReviewJobs(ctx, j.Tracker, j.process, id) {
-		return j.Queries.Logs(ctx, id)
+	if errors.Is(err, tracking.ErrNotFound) {
+		return j.Queries.Logs(ctx, j.identify(ctx, id))
 	}
 	return lines, err
 }
 
 // waitForRecord is Queries.Wait.
 func (j *Jobs) waitForRecord(ctx context.Context, id string) (tracking.Job, error) {
-	j.service.Inserts.ReviewJobs(ctx, j.Tracker, j.process, id)
-	return j.Queries.Wait(ctx, id)
+	meant := j.identify(ctx, id)
+	job, err := j.Queries.Wait(ctx, meant)
+	if !errors.Is(err, tracking.ErrNotFound) {
+		return job, err
+	}
+	if first := j.identify(ctx, meant); first != meant { // Its transaction has committed during the wait.
+		return j.Queries.Wait(ctx, first)
+	}
+	return job, err
 }
 
 // listingReviewTime keeps a listing quick beside a large backlog of inserted jobs.

@@ -19,7 +19,7 @@ type adjustment func(current tracking.Job, next *core.Job) (time.Duration, error
 
 // replace gives one job a new publish: it locks the record, publishes, and then unlocks it.
 func (j *Jobs) replace(ctx context.Context, kind host.ChangeKind, id string, adjust adjustment) error {
-	j.service.Inserts.ReviewJobs(ctx, j.Tracker, j.process, id)
+	id = j.identify(ctx, id)
 	locked, err := j.Actions.Lock(ctx, id)
 	if err != nil {
 		return err

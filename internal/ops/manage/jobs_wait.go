@@ -22,7 +22,7 @@ func (j *Jobs) Wait(ctx context.Context, id string) (tracking.Job, error) {
 		later, checked := j.service.Outbox.HasLater(ctx, job)
 		switch {
 		case !later && checked: // the relay may just have published a row
-			return j.In(job.Process).Queries.Wait(ctx, id)
+			return j.In(job.Process).Queries.Wait(ctx, job.ID)
 		case !later:
 			return job, err
 		case !wait.Sleep(ctx, pauses.Step(polls)):

@@ -93,16 +93,28 @@ func (s *Store) Load(ctx context.Context, keys []string) (recordstore.Loaded, er
 	return recordstore.Loaded{Entries: entries, Envelopes: envelopes}, err
 }
 
-const selectMarkers = `SELECT k.n, found.marker FROM unnest($1::text[]) WITH ORDINALITY k(id, n),
-	LATERAL (SELECT marker FROM {schema}.consumer_tracking_records WHERE id = k.id AND marker IS NOT NULL LIMIT 1) found`
+// SelectSummaries reads the records of the id whose pgrecord.Name is in the bytes $1, in an application's transaction.
+const SelectSummaries = `SELECT process, state, cancelled, revision FROM {schema}.consumer_tracking_records
+	WHERE id = convert_from($1::bytea, 'UTF8') AND NOT removed`
+
+// selectMarkers also finds the cancellations that a transaction has committed, and that no host has carried out yet.
+const selectMarkers = `SELECT n, marker, requested FROM (SELECT k.n,
+		(SELECT marker FROM {schema}.consumer_tracking_records WHERE id = k.id AND marker IS NOT NULL LIMIT 1) AS marker,
+		(SELECT true FROM {schema}.consumer_job_requests WHERE subject = k.id AND (kind = 'cancel') IS TRUE LIMIT 1) IS NOT NULL AS requested
+		FROM unnest($1::text[]) WITH ORDINALITY k(id, n) OFFSET 0) found
+	WHERE marker IS NOT NULL OR requested`
 
 // Markers implements recordstore.Backend.
 func (s *Store) Markers(ctx context.Context, ids []string) ([]string, error) {
 	markers := make([]string, len(ids))
 	var n int64
 	var marker []byte
-	err := pgsql.Read(ctx, s.db, eachRow(pgsql.Exec(selectMarkers, pgrecord.Names(ids)), []any{&n, &marker}, func() {
+	var isRequested bool
+	err := pgsql.Read(ctx, s.db, eachRow(pgsql.Exec(selectMarkers, pgrecord.Names(ids)), []any{&n, &marker, &isRequested}, func() {
 		markers[n-1] = string(marker)
+		if isRequested {
+			markers[n-1] = jobrecord.HoldingBackAll(markers[n-1])
+		}
 	}))
 	return markers, err
 }

@@ -3,6 +3,8 @@ package jobrecord
 import (
 	"slices"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/base/codec"
 )
 
 // Marker is the part of an entry that workers look up for the jobs they hold.
@@ -90,6 +92,17 @@ func (m *Marker) Replaces(s *Subject) bool {
 // need not: its revision is no earlier than the lock.
 func (m *Marker) HoldsBack(s *Subject) bool {
 	return m != nil && m.LockedUntil.After(time.Now()) && s.Revision < m.LockedUntil.Add(-RepublishTimeout).UnixMicro()
+}
+
+// HoldingBackAll returns a stored marker, which may be empty, with a lock that holds back every delivery.
+// The end of the lock is the same in each call, so a worker records the wait once.
+func HoldingBackAll(stored string) string {
+	var m Marker
+	if codec.Decode(stored, &m, MarkerLayout) != nil {
+		m = Marker{}
+	}
+	m.LockedUntil = time.Date(2200, time.January, 1, 0, 0, 0, 0, time.UTC)
+	return string(codec.Encode(nil, &m, MarkerLayout))
 }
 
 // isBelowFloor reports whether a job is in the cancelled range of revisions. The revision of a replay

@@ -16,6 +16,7 @@ import (
 var featureCalls = []string{
 	"audit.From", "audit.Recorded", "fleet.Worker", "checkpoint.Feature",
 	"Checkpoints.Stored", "Outbox.HasLater", "Fleet.ReadWorkers", "Inserts.ReviewJobs", "Inserts.ReviewAll", "Tracking.CheckWorkers",
+	"Inserts.ApplyCancellations", "Inserts.FirstOf",
 }
 
 // featureFields are those of wiring.Service for the features that keep something for a job.

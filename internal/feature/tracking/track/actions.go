@@ -24,6 +24,8 @@ type Actions struct {
 	scope string // the process that ids refer to; "" = any
 	// actsForAll marks a view whose scope the request has not named.
 	actsForAll bool
+	// spares selects the publishes that a cancellation leaves alone. It may be nil.
+	spares func(*jobrecord.Publish) bool
 }
 
 // In returns the actions of Tracker.In.

@@ -3,6 +3,7 @@ package track
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
+	"github.com/goconsumer/consumer/tracking"
 )
 
 // Cancel stops the unfinished publishes of a job id, and frees their unique keys. A waiting job
@@ -21,8 +23,35 @@ func (a *Actions) Cancel(ctx context.Context, id string) error {
 	return a.forEachSubscriber(ctx, id, (*Actions).cancelOne)
 }
 
+// CancelAsOf is Cancel for a request that was made earlier. It covers the publishes with a revision below before, and
+// those of the given jobs, which it first records. A job that has finished or is gone meanwhile is no error.
+func (a *Actions) CancelAsOf(ctx context.Context, process, id string, before int64, unrecorded []core.Outgoing) error {
+	identities := make([]jobrecord.Identity, len(unrecorded))
+	for i, out := range unrecorded {
+		a.recorder.Published(ctx, process, out)
+		identities[i], _ = jobrecord.IdentityOf(out.Job)
+	}
+	view := a.In(process)
+	view.spares = func(p *jobrecord.Publish) bool {
+		return p.Revision >= before && !slices.ContainsFunc(identities, func(named jobrecord.Identity) bool { return p.Matches(&named) })
+	}
+	err := view.cancelOne(ctx, id)
+	if _, isFinished := errors.AsType[finishedError](err); isFinished || errors.Is(err, tracking.ErrNotFound) {
+		return nil
+	}
+	return err
+}
+
 func (a *Actions) cancelOne(ctx context.Context, id string) error {
 	e, err := a.change(ctx, id, unfinishedRecord, func(e *jobrecord.Edit, now time.Time) error {
+		if a.spares != nil && e.Current() != nil && a.spares(e.Current()) { // The record shows a later job, and keeps its state.
+			for i := range e.Publishes {
+				if p := &e.Publishes[i]; p.CanStart() && !a.spares(p) {
+					a.rules.CancelPublish(e, p, now)
+				}
+			}
+			return nil
+		}
 		if !e.Unfinished() && e.Reason != jobrun.ReasonCancelled {
 			return finishedError{wrongState(&e.Record)}
 		}

@@ -20,12 +20,16 @@ const (
 	searchInterest = 5 * time.Second
 )
 
-// Columns search the queues $1 for held jobs and the queues $2 for others. They are part of a select list, whose
+// Columns search the queues $1 for held jobs and requests, and the queues $2 for other jobs. They are part of a select list, whose
 // elements the server evaluates in their order, so the times between them tell what each search has cost.
-const Columns = `clock_timestamp(), ARRAY(SELECT name FROM (SELECT unnest($1::text[]) AS name, true AS is_held) ` + withJob + `), clock_timestamp(),
+const Columns = `clock_timestamp(), ARRAY(SELECT name FROM (SELECT unnest($1::text[]) AS name, true AS is_held) ` + withJob + `
+		UNION ALL ` + withRequest + `), clock_timestamp(),
 	clock_timestamp(), ARRAY(SELECT name FROM (SELECT unnest($2::text[]) AS name, false AS is_held) ` + withJob + `), clock_timestamp()`
 
 const withJob = `selection, LATERAL (SELECT ` + unreviewedRows + ` LIMIT 1) job`
+
+const withRequest = `SELECT name FROM unnest($1::text[]) name,
+	LATERAL (SELECT FROM {schema}.consumer_job_requests WHERE queue = name ORDER BY queue, kind, id LIMIT 1) request`
 
 // Find returns the positions of the selections that have unreviewed jobs.
 func (s *Search) Find(ctx context.Context, db *broker.Database, selections []brokerops.Selection) (positions []int, err error) {
