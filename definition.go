@@ -16,10 +16,10 @@ type Definition[P any] struct {
 	defaults       []PublishOption
 }
 
-// Define returns the definition of a job type. The options apply to each of its jobs.
+// Define returns the definition of a job type. The options apply to each of its jobs, and may include [Retry].
 // With a config file, queue is the name of a process.
 func Define[P any](queue, jobType string, defaults ...PublishOption) Definition[P] {
-	return Definition[P]{queue, jobType, defaults}
+	return Definition[P]{queue, jobType, definedWith(defaults)}
 }
 
 // Queue returns the name of the queue.
@@ -64,14 +64,14 @@ func (d Definition[P]) Handle(w *Worker, handler func(context.Context, P) error,
 // options.Wait. It returns one result for all jobs, [BulkErrors] or [Split].
 func (d Definition[P]) HandleBulk(w *Worker, options BulkOptions, handler func(context.Context, []BulkJob[P]) error, middleware ...Middleware) {
 	defineHandler(w, d.queue, d.jobType, (*P)(nil), func(r *core.Registry) error {
-		return core.HandleBulk(r, d.jobType, options, handler, middleware...)
+		return registerRetry(r, d.jobType, d.defaults, core.HandleBulk(r, d.jobType, options, handler, middleware...))
 	})
 }
 
 // Register adds the handler to a registry, for programs that already have one.
 // Others use [Definition.Handle].
 func (d Definition[P]) Register(r *core.Registry, handler func(context.Context, P) error, middleware ...Middleware) error {
-	return core.Handle(r, d.jobType, handler, middleware...)
+	return registerRetry(r, d.jobType, d.defaults, core.Handle(r, d.jobType, handler, middleware...))
 }
 
 // The compiler copies generic code into each package that defines a job, so these parts of it are kept apart.

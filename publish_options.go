@@ -23,6 +23,9 @@ type draft struct {
 	// What options need to know of the queue.
 	isOrdered, hasState, hasIdempotencyTTL bool
 	limitsAttempts                         bool // set by Attempts
+	// isInDefine is true while the options of Define are applied, which may set retry.
+	isInDefine bool
+	retry      *RetryPolicy
 }
 
 // The priority levels, in the order in which they run.
@@ -78,7 +81,7 @@ func ID(id string) PublishOption {
 }
 
 // Attempts limits how often the job runs, including the first run. It can only lower the
-// limit of the queue's retry policy.
+// limit of the retry policy.
 func Attempts(n int) PublishOption {
 	return func(d *draft) error {
 		d.limitsAttempts = true
@@ -121,8 +124,11 @@ func checkDraft(d *draft, publishers *host.Publishers, process *config.Process) 
 		if err != nil {
 			return err
 		}
+		if d.retry != nil {
+			policy.Retry = inheritRetry(*d.retry, policy.Retry)
+		}
 		if n, limit := d.Job.MaxAttempts, policy.MaxAttempts(d.Job.Type); n < 1 || n > limit {
-			return fmt.Errorf("attempts must be between 1 and %d, not %d: the limit is QueueConfig.Retry.MaxAttempts, or retry.max_attempts in the config file", limit, n)
+			return fmt.Errorf("attempts must be between 1 and %d, not %d: the limit is QueueConfig.Retry.MaxAttempts, or retry.max_attempts in the config file, unless Define has consumer.Retry", limit, n)
 		}
 	}
 	if host.CheckPriority(process, d.Job) != nil {

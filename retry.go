@@ -2,6 +2,8 @@ package consumer
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -28,6 +30,53 @@ const (
 	// NoJitter is the RetryPolicy.Jitter of a [QueueConfig] whose delays are exact.
 	NoJitter float64 = -1
 )
+
+// Retry gives the type of a [Define] its retry policy. The worker that has the definition's handler applies it to every
+// job of the type, whoever has published that. A field that is not set comes from the queue's policy, and an entry
+// for the type in QueueConfig.RetryTypes, or in retry_types of the config file, replaces the whole policy.
+func Retry(policy RetryPolicy) PublishOption {
+	return func(d *draft) error {
+		if !d.isInDefine {
+			return errRetryOutsideDefine
+		}
+		d.retry = &policy
+		return nil
+	}
+}
+
+var errRetryOutsideDefine = errors.New("consumer.Retry applies to a whole job type: pass it to Define, and use Attempts for one job")
+
+// definedWith marks the options of Define.
+func definedWith(options []PublishOption) []PublishOption {
+	if len(options) == 0 {
+		return nil
+	}
+	mark := func(isInDefine bool) []PublishOption {
+		return []PublishOption{func(d *draft) error {
+			d.isInDefine = isInDefine
+			return nil
+		}}
+	}
+	return slices.Concat(mark(true), options, mark(false))
+}
+
+// registerRetry follows the registration of a handler, and takes its error.
+func registerRetry(r *core.Registry, jobType string, options []PublishOption, err error) error {
+	d := &draft{Outgoing: core.Outgoing{Job: new(core.Job)}}
+	for _, apply := range options {
+		if errors.Is(apply(d), errRetryOutsideDefine) { // A publish reports any other error.
+			err = errors.Join(err, errRetryOutsideDefine)
+		}
+	}
+	if err != nil || d.retry == nil {
+		return err
+	}
+	if err := validateRetry(inheritRetry(*d.retry, core.DefaultRetryPolicy())); err != nil {
+		return fmt.Errorf("the retry policy of %q: %w", jobType, err)
+	}
+	r.SetRetry(jobType, func(queue RetryPolicy) RetryPolicy { return inheritRetry(*d.retry, queue) })
+	return nil
+}
 
 // retryPolicy keeps the zero policy, which tells a client that only the workers know theirs.
 func (q QueueConfig) retryPolicy() RetryPolicy {

@@ -21,6 +21,13 @@ type Registry struct {
 	bulk  map[string]BulkOptions
 	// external has the patterns of MarkExternal.
 	external []string
+	// retries has the patterns of SetRetry.
+	retries []ownRetry
+}
+
+type ownRetry struct {
+	pattern string
+	adjust  func(RetryPolicy) RetryPolicy
 }
 
 // NewRegistry returns an empty registry.
@@ -51,10 +58,19 @@ func (r *Registry) MarkExternal(pattern string) {
 	r.external = append(slices.Clip(r.external), pattern)
 }
 
+// SetRetry gives the jobs of a handler's pattern a retry policy of their own, which adjust derives from that of
+// the process. A rule in the process's retry types wins over it.
+func (r *Registry) SetRetry(pattern string, adjust func(RetryPolicy) RetryPolicy) {
+	r.retries = append(slices.Clip(r.retries), ownRetry{pattern, adjust})
+}
+
 // Clone returns an independent copy of the registry.
 func (r *Registry) Clone() *Registry {
 	same := func(h any) any { return h }
-	return &Registry{handlers: r.handlers.Map(same), middleware: slices.Clone(r.middleware), pools: r.pools, bulk: r.bulk, external: r.external}
+	clone := *r
+	clone.handlers = r.handlers.Map(same)
+	clone.middleware = slices.Clone(r.middleware)
+	return &clone
 }
 
 // Types lists the registered patterns, sorted.
@@ -78,7 +94,7 @@ func (r *Registry) View(types []string) (*RegistryView, error) {
 			return nil, unknownFilter(filter, known)
 		}
 	}
-	v := &RegistryView{filters: slices.Clone(types), pools: r.pools, bulk: r.bulk, external: r.external}
+	v := &RegistryView{filters: slices.Clone(types), pools: r.pools, bulk: r.bulk, external: r.external, retries: r.retries}
 	for _, pattern := range known {
 		if len(types) == 0 || slices.ContainsFunc(types, func(f string) bool { return glob.Overlap(f, pattern) }) {
 			v.types = append(v.types, pattern)
@@ -107,6 +123,7 @@ type RegistryView struct {
 	pools    map[string]Pool
 	bulk     map[string]BulkOptions
 	external []string
+	retries  []ownRetry
 }
 
 // Lookup returns the handler for jobType, wrapped in its middleware, or nil. The matching
@@ -125,3 +142,13 @@ func (v *RegistryView) admits(jobType string) bool {
 
 // Types lists the patterns that the process can run, sorted.
 func (v *RegistryView) Types() []string { return slices.Clone(v.types) }
+
+// RetryRules returns the policies of [Registry.SetRetry] for a process whose own policy is base.
+func (v *RegistryView) RetryRules(base RetryPolicy) (rules []RetryRule) {
+	for _, own := range v.retries {
+		if slices.Contains(v.types, own.pattern) {
+			rules = append(rules, RetryRule{Pattern: own.pattern, Policy: own.adjust(base.WithDefaults())})
+		}
+	}
+	return rules
+}

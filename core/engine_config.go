@@ -96,6 +96,9 @@ func newSettings(cfg EngineConfig) (*settings, error) {
 			return nil, fmt.Errorf("retry policy of %q: %w", rule.Pattern, err)
 		}
 	}
+	if err := policy.RetryAsRegistered(cfg.Handlers); err != nil {
+		return nil, err
+	}
 	parser := Parser{Queue: cfg.Binding.Queue, Format: cfg.Format, Decoder: cfg.Decoder, DefaultJobType: cfg.DefaultJobType, MaxSize: cfg.MaxSize}
 	cfg.Binding = parser.Bind(cfg.Binding)
 	s := &settings{EngineConfig: cfg, policy: policy, parser: parser, gate: cfg.Gate.NewMember()}

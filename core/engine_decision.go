@@ -41,7 +41,9 @@ type Policy struct {
 	SkipUnregistered  bool
 	FailUnregistered  bool
 
-	retryTypes glob.Table // Each value is a RetryPolicy; see RetryFor.
+	retryTypes glob.Table             // Each value is a RetryPolicy; see RetryFor.
+	handlers   *RegistryView          // nil, or that of RetryAsRegistered
+	ownRetries map[string]RetryPolicy // by the pattern of a handler
 }
 
 // RetryFor adds a retry policy for the job types that match pattern. Patterns have the same
@@ -50,9 +52,30 @@ func (p *Policy) RetryFor(pattern string, retry RetryPolicy) error {
 	return p.retryTypes.Add(pattern, retry)
 }
 
+// RetryAsRegistered applies the policies of [Registry.SetRetry] to the job types that no pattern of RetryFor matches.
+// Call it once Retry is set.
+func (p *Policy) RetryAsRegistered(handlers *RegistryView) error {
+	p.handlers = handlers
+	p.ownRetries = map[string]RetryPolicy{}
+	for _, rule := range handlers.RetryRules(p.Retry) {
+		if err := rule.Policy.Validate(); err != nil {
+			return fmt.Errorf("retry policy of %q: %w", rule.Pattern, err)
+		}
+		p.ownRetries[rule.Pattern] = rule.Policy
+	}
+	return nil
+}
+
 func (p *Policy) retryFor(jobType string) RetryPolicy {
 	if own, _, ok := p.retryTypes.Find(jobType); ok {
 		return own.(RetryPolicy)
+	}
+	if len(p.ownRetries) == 0 {
+		return p.Retry
+	}
+	_, pattern := p.handlers.Lookup(jobType)
+	if own, ok := p.ownRetries[pattern]; ok {
+		return own
 	}
 	return p.Retry
 }

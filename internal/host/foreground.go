@@ -35,6 +35,9 @@ func (r *Runner) ForegroundHandler(process *config.Process, jobType string, comm
 		return nil, Errorf(ErrInvalid, "the handler for %q runs inside its application: name a worker's command after --", pattern)
 	}
 	policy, err := RetryPolicy(process)
+	if err == nil {
+		err = policy.RetryAsRegistered(view)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/glob"
 	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/builtin"
 	"github.com/goconsumer/consumer/internal/config"
@@ -37,6 +38,25 @@ func (r *Runner) goHandlers(cfg *config.Config, process *config.Process) (*core.
 		return r.goRegistry.Clone(), nil
 	}
 	return core.NewRegistry(), nil
+}
+
+// RetryRules returns the retry policies of a process's job types: those of its config, and then those of its
+// Go handlers that the config leaves in force.
+func (r *Runner) RetryRules(process *config.Process) ([]core.RetryRule, error) {
+	registry, err := r.goHandlers(r.Config(), process)
+	if err != nil {
+		return nil, err
+	}
+	view, _ := registry.View(nil) // Only a filter can fail.
+	rules := slices.Clone(process.RetryTypes)
+	for _, own := range view.RetryRules(process.Retry) {
+		isReplaced := slices.ContainsFunc(process.RetryTypes, func(rule core.RetryRule) bool { return glob.Match(rule.Pattern, own.Pattern) })
+		isRun := len(process.Types) == 0 || slices.ContainsFunc(process.Types, func(filter string) bool { return glob.Overlap(filter, own.Pattern) })
+		if isRun && !isReplaced {
+			rules = append(rules, own)
+		}
+	}
+	return rules, nil
 }
 
 // needsOwnRegistry reports whether a process has other handlers than the rest, or a place in their order.

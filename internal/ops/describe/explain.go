@@ -80,10 +80,11 @@ func Explain(roles *host.Roles, process *config.Process) (Explanation, error) {
 	if process.HoldFailed {
 		e.RetryOrder = keyqueue.RetryHold
 	}
-	for _, rule := range process.RetryTypes {
+	rules, err := roles.Runner.RetryRules(process)
+	for _, rule := range rules {
 		e.Retries = append(e.Retries, retrySchedule(rule.Pattern, rule.Policy))
 	}
-	return e, nil
+	return e, err
 }
 
 func decoding(cfg *config.Config, process *config.Process) (settings []string) {
