@@ -125,7 +125,7 @@ func playJoins(t *testing.T, w *Workflows, st model.Store, seed uint64) {
 	}
 	ordered, _, err := w.Submitter.prepare(m.h, definitions)
 	testenv.Must(t, err)
-	m.settle(w.Submitter.submit(t.Context(), m.h, ordered, model.Submission{ID: m.h.ID, Timeout: time.Hour, Retention: time.Hour}))
+	m.settle(w.Submitter.write(t.Context(), submission{Submission: model.Submission{ID: m.h.ID, Timeout: time.Hour, Retention: time.Hour}, run: m.h.Run, steps: ordered}))
 	for begun := m.compare(steps); len(begun) > 0; begun = m.compare(steps) {
 		i := teststate.Pick(m.Rand, begun...)
 		m.endStep(steps[i], model.Ref{Run: m.h.Run, Index: i + 1})

@@ -299,7 +299,7 @@ func playModel(t *testing.T, w *Workflows, small model.Store, seed uint64, exten
 	}()
 	steps, _, err := w.Submitter.prepare(m.h, m.shuffled(m.generate(nil, 1+m.IntN(10), 2)))
 	testenv.Must(t, err)
-	m.apply(w.Submitter.submit(t.Context(), m.h, steps, model.Submission{ID: m.h.ID, Timeout: time.Hour, Retention: time.Hour}))
+	m.apply(w.Submitter.write(t.Context(), submission{Submission: model.Submission{ID: m.h.ID, Timeout: time.Hour, Retention: time.Hour}, run: m.h.Run, steps: steps}))
 	m.play(int(seed%2) * 6)
 	for _, s := range m.steps {
 		s.fails = false

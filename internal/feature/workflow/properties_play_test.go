@@ -171,7 +171,7 @@ func playSeed(t *testing.T, w *Workflows, seed uint64) (histories []*history) {
 		p.h = &model.Header{Status: model.Status{ID: newRun()}, Run: newRun(), Timeout: 24 * time.Hour}
 		ordered, _, err := w.Submitter.prepare(p.h, submitted)
 		testenv.Must(t, err)
-		p.settle(w.Submitter.submit(t.Context(), p.h, ordered, model.Submission{ID: p.h.ID, Timeout: p.h.Timeout, Retention: time.Hour}))
+		p.settle(w.Submitter.write(t.Context(), submission{Submission: model.Submission{ID: p.h.ID, Timeout: p.h.Timeout, Retention: time.Hour}, run: p.h.Run, steps: ordered}))
 		p.playFrom("submit")
 		if p.history.end == model.Failed && p.IntN(2) == 0 {
 			p.retry()
