@@ -124,6 +124,7 @@ type Visit struct{ Path string }
 
 var CloseOrder = consumer.Define[Order]("orders", "order.close")
 var pool *pgxpool.Pool
+var client *consumer.Client
 var errCardDeclined, errOrderDeleted, errGatewayBusy, errNotPaidYet error
 var charge func(context.Context, Order) error
 

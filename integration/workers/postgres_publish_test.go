@@ -102,6 +102,24 @@ func (q postgresQueue) runMixedJobs(t *testing.T) {
 	}
 }
 
+// answersDuplicates publishes as a user who may read the keys. publish returns the ids, with spaces between them.
+func (q postgresQueue) answersDuplicates(t *testing.T, driver string, publish func(url, options, jobs string) string) {
+	t.Helper()
+	options := fmt.Sprintf(`{"queue":%q,"schema":%q,"process":"play"}`, oddQueue, oddSchema)
+	unique := func(id, key string) string {
+		return fmt.Sprintf(`{"type":"t","id":"%s-%s","meta":{"uniqueKey":"é/%s-%s","uniqueForMs":3600000}}`, driver, id, driver, key)
+	}
+	code, _, stderr := q.lab.Run(e2e.Stock, "publish", "--process=play", "--type=t", "--id="+driver+"-stored", "--meta=uniqueKey=é/"+driver+"-a")
+	if code != 0 {
+		t.Fatal(stderr)
+	}
+	jobs := []string{unique("1", "a"), unique("2", "b"), `{"type":"t","id":"plain"}`, unique("3", "b")}
+	contains(t, publish(q.URL, options, "["+strings.Join(jobs, ",")+"]"), fmt.Sprintf("%s-stored %[1]s-2 plain %[1]s-2", driver))
+	if rows := q.Column("DELETE FROM " + q.table + " RETURNING id"); len(rows) != 3 {
+		t.Errorf("%s has left %d jobs, want 3", driver, len(rows))
+	}
+}
+
 func TestPHPPostgresQueueInsertsInTheApplicationsTransaction(t *testing.T) {
 	dir := installPHP(t)
 	jobs := strings.NewReplacer("max_attempts", "maxAttempts", "delay_ms", "delayMs").Replace(directJobs)
@@ -116,6 +134,9 @@ func TestPHPPostgresQueueInsertsInTheApplicationsTransaction(t *testing.T) {
 			contains(t, queue.publish(t, phpJobs(`{"type":"t"}`, `{"type":"t","process":"mail"}`)), "InvalidArgumentException", "not mail")
 			contains(t, queue.publish(t, `{"jobs":`+jobs+`}`), "published plain urgent late")
 			q.takeDirectJobs(t)
+			q.answersDuplicates(t, connection, func(url, options, jobs string) string {
+				return phpPublisher{dir: dir, kind: connection, address: url, arguments: options}.publish(t, `{"jobs":`+jobs+`}`)
+			})
 		}
 		phpPublisher{dir: dir, kind: "PDO", address: q.producer, arguments: q.options}.publish(t, phpJobs(mixedJobs...))
 		q.runMixedJobs(t)
@@ -139,6 +160,9 @@ func TestPythonPostgresQueueInsertsInTheApplicationsTransaction(t *testing.T) {
 
 			contains(t, execute(t, dir, directJobs, python, "direct.py", driver, q.producer, q.options), "plain urgent late")
 			q.takeDirectJobs(t)
+			q.answersDuplicates(t, driver, func(url, options, jobs string) string {
+				return execute(t, dir, jobs, python, "direct.py", driver, url, options)
+			})
 		}
 		execute(t, dir, "["+strings.Join(mixedJobs, ",")+"]", python, "direct.py", "psycopg", q.producer, q.options)
 		q.runMixedJobs(t)

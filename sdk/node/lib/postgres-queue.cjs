@@ -10,10 +10,12 @@ const { chunks, Envelope } = require("./envelope.cjs");
  * @type {Record<string, number>}
  */
 const priorities = { critical: 3, high: 2, medium: 1, normal: 0, low: -1 };
-const undefinedTable = "42P01";
+// A table, its type, a function or their schema is missing.
+const notMigrated = ["42P01", "42704", "42883", "3F000"];
 
-// Text is sent in base64, which no client_encoding can damage. All rows share the first value.
-const queueName = "convert_from(decode($1, 'base64'), CASE getdatabaseencoding() WHEN 'UTF8' THEN 'UTF8' ELSE pg_client_encoding() END)";
+// Text is sent in base64, which no client_encoding can damage.
+const textAt = (/** @type {number} */ position) =>
+  `convert_from(decode($${position}, 'base64'), CASE getdatabaseencoding() WHEN 'UTF8' THEN 'UTF8' ELSE pg_client_encoding() END)`;
 const base64 = (/** @type {string} */ text) => Buffer.from(text).toString("base64");
 
 /** Inserts jobs into a queue of the PostgreSQL transport, in the application's transaction. It never commits or rolls back. */
@@ -23,6 +25,8 @@ class PostgresQueue {
   #queue;
   #process;
   #schema;
+  /** The connection is of a library whose results are known. */
+  #returnsRows;
 
   /**
    * @param {{query(sql: string, values: any[]): unknown} | Query} connection of pg, a TypeORM EntityManager or QueryRunner, or a function that runs a statement
@@ -40,6 +44,7 @@ class PostgresQueue {
     this.#queue = queue;
     this.#process = process;
     this.#schema = schema;
+    this.#returnsRows = name !== undefined;
   }
 
   /**
@@ -53,7 +58,7 @@ class PostgresQueue {
   }
 
   /**
-   * Inserts any number of jobs, or none if one of them is invalid.
+   * Inserts any number of jobs, or none if one of them is invalid. A duplicate of a unique job gets the id of the first job.
    * @param {Iterable<NewJob>} jobs
    * @returns {Promise<JobRef[]>}
    */
@@ -62,21 +67,38 @@ class PostgresQueue {
       const envelope = Envelope.forQueue(job, this.#process, "PostgresQueue");
       return { id: envelope.id, body: envelope.encode(), priority: priorities[envelope.priority], delayMs: envelope.delayMs };
     });
-    for (const chunk of chunks(rows)) await this.#insert(chunk);
-    return rows.map(({ id }) => ({ id, process: this.#process }));
+    const refs = [];
+    for (const chunk of chunks(rows)) {
+      const firstIds = await this.#insert(chunk);
+      refs.push(...chunk.map(({ id }, i) => ({ id: firstIds[i] || id, process: this.#process })));
+    }
+    return refs;
   }
 
-  /** @param {{body: string, priority: number, delayMs: number}[]} rows */
+  /**
+   * @param {{body: string, priority: number, delayMs: number}[]} rows
+   * @returns {Promise<string[]>} the id of the first job at the position of each duplicate
+   */
   async #insert(rows) {
-    const table = this.#schema ? `${identifier(this.#schema)}.consumer_jobs` : "consumer_jobs";
-    const tuples = rows.map((_, i) => `(${queueName}, decode($${3 * i + 2}, 'base64'), $${3 * i + 3}, clock_timestamp() + $${3 * i + 4} * interval '1 millisecond')`);
-    const values = rows.flatMap(({ body, priority, delayMs }) => [base64(body), priority, delayMs]);
+    const prefix = this.#schema ? `${identifier(this.#schema)}.` : "";
+    const tuples = rows.map((_, i) => `(${textAt(1)}, decode($${3 * i + 2}, 'base64'), $${3 * i + 3}, clock_timestamp() + $${3 * i + 4} * interval '1 millisecond')`).join(", ");
+    const values = [base64(this.#queue), ...rows.flatMap(({ body, priority, delayMs }) => [base64(body), priority, delayMs])];
     try {
-      await this.#query(`INSERT INTO ${table} (queue, body, priority, due_at) VALUES ${tuples.join(", ")}`, [base64(this.#queue), ...values]);
+      if (!this.#returnsRows || !rows.some(({ body }) => body.includes('"uniqueKey"'))) {
+        await this.#query(`INSERT INTO ${prefix}consumer_jobs (queue, body, priority, due_at) VALUES ${tuples}`, values);
+        return [];
+      }
+      const table = `pg_typeof(NULL::${prefix}consumer_jobs)::text::regclass`;
+      const insert = `${prefix}consumer_insert_job(${table}, queue, ${textAt(values.length + 1)}, body, priority::integer, due_at)`;
+      const statement = `SELECT string_agg(${insert}, ',') AS ids FROM (VALUES ${tuples}) job (queue, body, priority, due_at)`;
+      /** @type {any} */
+      const result = await this.#query(statement, [...values, base64(this.#process)]);
+      const [{ ids }] = result.rows ?? result; // pg, or else TypeORM
+      return ids.split(",").map((/** @type {string} */ id) => Buffer.from(id, "hex").toString());
     } catch (/** @type {any} */ cause) {
-      if (cause?.code !== undefinedTable && cause?.cause?.code !== undefinedTable) throw cause;
+      if (!notMigrated.includes(cause?.code) && !notMigrated.includes(cause?.cause?.code)) throw cause;
       const place = this.#schema ? `the schema ${this.#schema}` : "the search_path";
-      throw new Error(`${place} has no table consumer_jobs: run \`consumer db migrate\`, or name the transport's schema`, { cause });
+      throw new Error(`${place} has no table consumer_jobs, or an outdated one: run \`consumer db migrate\`, or name the transport's schema`, { cause });
     }
   }
 }

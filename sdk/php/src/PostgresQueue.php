@@ -14,7 +14,12 @@ final class PostgresQueue implements Publisher
         . ", decode(?, 'base64'), ?, clock_timestamp() + ? * interval '1 millisecond')";
     /** The column priority, by level. */
     private const PRIORITIES = ['critical' => 3, 'high' => 2, 'medium' => 1, 'normal' => 0, 'low' => -1];
-    private const UNDEFINED_TABLE = '42P01';
+    /** Returns the hexadecimal id of the first job for each duplicate, between commas. */
+    private const INSERT_UNIQUE = 'SELECT string_agg({schema}.consumer_insert_job('
+        . 'pg_typeof(NULL::{schema}.consumer_jobs)::text::regclass, queue, ' . SqlConnection::POSTGRES_TEXT
+        . ", body, priority::integer, due_at), ',') FROM (VALUES {rows}) job (queue, body, priority, due_at)";
+    /** A table, its type, a function or their schema is missing. */
+    private const NOT_MIGRATED = ['42P01', '42704', '42883', '3F000'];
 
     private readonly SqlConnection $connection;
     private readonly string $qualifier;
@@ -52,10 +57,15 @@ final class PostgresQueue implements Publisher
             Envelope::checkProcess($job, $process, 'PostgresQueue');
             $envelopes[] = new Envelope($job, setDueAt: true, setPublishId: true);
         }
+        $refs = [];
         foreach (Chunks::of($envelopes) as $chunk) {
-            $this->insert($chunk);
+            $firstIds = $this->insert($chunk);
+            foreach (array_values($chunk) as $i => $envelope) {
+                $first = (string) hex2bin($firstIds[$i] ?? '');
+                $refs[] = new JobRef($first === '' ? $envelope->id : $first, $this->process);
+            }
         }
-        return array_map(fn (Envelope $envelope): JobRef => new JobRef($envelope->id, $this->process), $envelopes);
+        return $refs;
     }
 
     /** @internal Fills in the schema of a statement of PostgresLayout. */
@@ -64,11 +74,16 @@ final class PostgresQueue implements Publisher
         return str_replace('{schema}.', $this->qualifier, $statement);
     }
 
-    /** @param array<Envelope> $chunk */
-    private function insert(array $chunk): void
+    /**
+     * @param array<Envelope> $chunk
+     * @return list<string> the answer of INSERT_UNIQUE, if a job is unique
+     */
+    private function insert(array $chunk): array
     {
         $values = [];
+        $hasUnique = false;
         foreach ($chunk as $envelope) {
+            $hasUnique = $hasUnique || str_contains($envelope->json, '"uniqueKey"');
             $values[] = base64_encode($this->queue);
             $values[] = base64_encode($envelope->json);
             $values[] = self::PRIORITIES[$envelope->priority];
@@ -76,13 +91,19 @@ final class PostgresQueue implements Publisher
         }
         $rows = implode(', ', array_fill(0, count($chunk), self::ROW));
         try {
+            if ($hasUnique) {
+                $statement = $this->qualify(str_replace('{rows}', $rows, self::INSERT_UNIQUE));
+                $process = base64_encode($this->process ?? $this->queue);
+                return explode(',', $this->connection->selectText($statement, [$process, ...$values]));
+            }
             $this->connection->execute(
                 "INSERT INTO {$this->qualifier}consumer_jobs (queue, body, priority, due_at) VALUES $rows",
                 $values,
             );
+            return [];
         } catch (\PDOException | \Doctrine\DBAL\Exception\DriverException $error) {
             $state = $error instanceof \PDOException ? $error->getCode() : $error->getSQLState();
-            throw $state === self::UNDEFINED_TABLE ? $this->missingTable($error) : $error;
+            throw in_array($state, self::NOT_MIGRATED, true) ? $this->missingTable($error) : $error;
         }
     }
 
@@ -90,7 +111,8 @@ final class PostgresQueue implements Publisher
     {
         $place = ($this->schema ?? '') === '' ? 'the search_path' : "the schema $this->schema";
         return new \RuntimeException(
-            "$place has no table consumer_jobs: run `consumer db migrate`, or name the transport's schema",
+            "$place has no table consumer_jobs, or an outdated one: "
+                . "run `consumer db migrate`, or name the transport's schema",
             previous: $cause,
         );
     }

@@ -50,12 +50,41 @@ final class SqlConnection
             $this->connection->insert($sql, $values);
             return;
         }
-        $mode = $this->connection->getAttribute(\PDO::ATTR_ERRMODE);
-        $this->connection->setAttribute(\PDO::ATTR_ERRMODE, \PDO::ERRMODE_EXCEPTION); // or a job is lost in silence
+        $this->executeOnPdo($this->connection, $sql, $values);
+    }
+
+    /**
+     * Runs a query that writes, and so must not go to a replica. Returns its only value.
+     *
+     * @param list<string|int> $values
+     */
+    public function selectText(string $sql, array $values): string
+    {
+        if ($this->connection instanceof \Doctrine\DBAL\Connection) {
+            $statement = $this->connection->prepare($sql);
+            foreach ($values as $i => $value) {
+                $statement->bindValue($i + 1, $value);
+            }
+            return (string) $statement->executeQuery()->fetchOne();
+        }
+        if ($this->connection instanceof \Illuminate\Database\Connection) {
+            $this->connection->recordsHaveBeenModified();
+            return (string) current((array) $this->connection->selectOne($sql, $values, false));
+        }
+        return (string) $this->executeOnPdo($this->connection, $sql, $values)->fetchColumn();
+    }
+
+    /** @param list<string|int> $values */
+    private function executeOnPdo(\PDO $pdo, string $sql, array $values): \PDOStatement
+    {
+        $mode = $pdo->getAttribute(\PDO::ATTR_ERRMODE);
+        $pdo->setAttribute(\PDO::ATTR_ERRMODE, \PDO::ERRMODE_EXCEPTION); // or a job is lost in silence
         try {
-            $this->connection->prepare($sql)->execute($values);
+            $statement = $pdo->prepare($sql);
+            $statement->execute($values);
+            return $statement;
         } finally {
-            $this->connection->setAttribute(\PDO::ATTR_ERRMODE, $mode);
+            $pdo->setAttribute(\PDO::ATTR_ERRMODE, $mode);
         }
     }
 

@@ -1,6 +1,7 @@
 """The application's database connection, for the publishers that insert jobs."""
 
 import inspect
+from collections.abc import Mapping
 from contextlib import closing
 from typing import Any, Literal
 
@@ -46,6 +47,13 @@ class _Cursors:
         with closing(self._connection.cursor()) as cursor:
             cursor.execute(statement.replace("{}", "%s"), arguments)
 
+    def select_text(self, statement: str, arguments: list[object]) -> str:
+        with closing(self._connection.cursor()) as cursor:
+            cursor.execute(statement.replace("{}", "%s"), arguments)
+            row = cursor.fetchone()
+        [text] = row.values() if isinstance(row, Mapping) else row
+        return str(text)
+
 
 class _SqlAlchemy:
     """A Session or Connection. A statement has {} for each argument."""
@@ -59,13 +67,19 @@ class _SqlAlchemy:
         return [self._dialect.name]
 
     def execute(self, statement: str, arguments: list[object]) -> None:
+        self._run(statement, arguments)
+
+    def select_text(self, statement: str, arguments: list[object]) -> str:
+        return str(self._run(statement, arguments).scalar_one())
+
+    def _run(self, statement: str, arguments: list[object]) -> Any:  # noqa: ANN401
         placeholder = _PLACEHOLDERS.get(self._dialect.paramstyle)
         if not placeholder:
             raise ValueError(f"paramstyle {self._dialect.paramstyle} is not supported")
         numbered = (placeholder.format(n + 1) for n in range(len(arguments)))
         # A Session has another connection in each transaction.
         connection = self._source.connection() if self._is_session else self._source
-        connection.exec_driver_sql(statement.format(*numbered), tuple(arguments))
+        return connection.exec_driver_sql(statement.format(*numbered), tuple(arguments))
 
 
 def session_of(connection: Any, publisher: str) -> _Cursors | _SqlAlchemy:  # noqa: ANN401

@@ -15,7 +15,15 @@ _ROW = (
     f"({FROM_BASE64['postgresql']}, decode({{}}, 'base64'), {{}}, "
     "clock_timestamp() + {} * interval '1 millisecond')"
 )
-_UNDEFINED_TABLE = "42P01"
+# Returns the hexadecimal id of the first job for each duplicate, between commas.
+_INSERT_UNIQUE = (
+    "SELECT string_agg({schema}.consumer_insert_job("
+    "pg_typeof(NULL::{schema}.consumer_jobs)::text::regclass, queue, "
+    f"{FROM_BASE64['postgresql']}, body, priority::integer, due_at), ',') "
+    "FROM (VALUES {rows}) job (queue, body, priority, due_at)"
+)
+# A table, its type, a function or their schema is missing.
+_NOT_MIGRATED = ("42P01", "42704", "42883", "3F000")
 
 
 class PostgresQueue:
@@ -53,32 +61,51 @@ class PostgresQueue:
         return self.publish_batch([job])[0]
 
     def publish_batch(self, jobs: Iterable[NewJob]) -> list[JobRef]:
-        """Insert any number of jobs, or none if one of them is invalid."""
+        """Insert any number of jobs, or none if one of them is invalid.
+
+        A duplicate of a unique job gets the id of the first job.
+        """
         checked = [Envelope.for_queue(j, self._process, "PostgresQueue") for j in jobs]
         bodies = [envelope.encode() for envelope in checked]
+        ids: list[str] = []
         for chunk in chunks(bodies):
-            self._insert(checked[chunk], bodies[chunk])
-        return [JobRef(envelope.id, self._process) for envelope in checked]
+            ids += self._insert(checked[chunk], bodies[chunk])
+        return [JobRef(job_id, self._process) for job_id in ids]
 
-    def _insert(self, envelopes: Sequence[Envelope], bodies: Sequence[bytes]) -> None:
+    def _insert(self, jobs: Sequence[Envelope], bodies: Sequence[bytes]) -> list[str]:
         arguments: list[object] = []
-        for envelope, body in zip(envelopes, bodies, strict=True):
+        for envelope, body in zip(jobs, bodies, strict=True):
             arguments += [self._queue, b64encode(body).decode()]
             arguments += [_PRIORITIES[envelope.priority], envelope.delay_ms]
-        statement = (
-            f"INSERT INTO {jobs_table(self._schema)} (queue, body, priority, due_at) "
-            f"VALUES {','.join([_ROW] * len(bodies))}"
-        )
+        rows = ",".join([_ROW] * len(bodies))
         try:
-            self._session.execute(statement, arguments)
+            if any(b'"uniqueKey"' in body for body in bodies):
+                return self._insert_unique(jobs, rows, arguments)
+            self._session.execute(
+                f"INSERT INTO {jobs_table(self._schema)} "
+                f"(queue, body, priority, due_at) VALUES {rows}",
+                arguments,
+            )
         except Exception as error:
             if not _is_missing_table(error):
                 raise
             place = f"the schema {self._schema}" if self._schema else "the search_path"
             raise RuntimeError(
-                f"{place} has no table consumer_jobs: run `consumer db migrate`, "
-                "or name the transport's schema"
+                f"{place} has no table consumer_jobs, or an outdated one: "
+                "run `consumer db migrate`, or name the transport's schema"
             ) from error
+        return [envelope.id for envelope in jobs]
+
+    def _insert_unique(
+        self, jobs: Sequence[Envelope], rows: str, arguments: list[object]
+    ) -> list[str]:
+        statement = qualified(_INSERT_UNIQUE, self._schema).replace("{rows}", rows)
+        process = b64encode(self._process.encode()).decode()
+        answer = self._session.select_text(statement, [process, *arguments])
+        return [
+            bytes.fromhex(first).decode() or envelope.id
+            for envelope, first in zip(jobs, answer.split(","), strict=True)
+        ]
 
 
 def jobs_table(schema: str | None) -> str:
@@ -104,6 +131,6 @@ def _is_missing_table(error: BaseException) -> bool:
     """Look at the driver's error, which Django and SQLAlchemy wrap."""
     codes = [getattr(error, name, None) for name in ("sqlstate", "pgcode")]
     codes += [a.get("C") for a in error.args if isinstance(a, dict)]  # pg8000
-    if _UNDEFINED_TABLE in codes:
+    if any(code in _NOT_MIGRATED for code in codes):
         return True
     return error.__cause__ is not None and _is_missing_table(error.__cause__)

@@ -24,9 +24,19 @@ async function main() {
   assert.deepEqual(await queue.publish(full), { id: "full", process: "play" });
   await assert.rejects(queue.publishBatch([{ type: "unsent" }, { type: "echo", priority: "soon" }]), /priority must be/);
   const throughFunction = new PostgresQueue((sql, values) => client.query(sql, values), name, { schema });
-  await throughFunction.publishBatch([...levels, twin, twin, unique, unique, ...many]);
+  await throughFunction.publishBatch([...levels, twin, twin, ...many, unique, unique]);
   await client.query("COMMIT");
   await client.end();
+
+  // A user who may read the queue learns of a duplicate at once.
+  const owner = new Client({ connectionString: connectionString.replace("producer@", "test@") });
+  await owner.connect();
+  await owner.query("BEGIN");
+  const keyed = (/** @type {string} */ id, /** @type {string} */ uniqueKey) => ({ id, type: "echo", meta: { uniqueKey } });
+  const jobs = [keyed("late", "k"), keyed("é", "new"), { id: "plain", type: "echo" }, keyed("second", "new")];
+  const refs = await new PostgresQueue(owner, name, { process: "play", schema }).publishBatch(jobs);
+  assert.equal(refs.map(({ id }) => id).join(" "), "unique é plain é");
+  await owner.end();
 }
 
 main();

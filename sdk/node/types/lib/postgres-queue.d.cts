@@ -23,7 +23,7 @@ declare class PostgresQueue {
      */
     publish(job: NewJob): Promise<JobRef>;
     /**
-     * Inserts any number of jobs, or none if one of them is invalid.
+     * Inserts any number of jobs, or none if one of them is invalid. A duplicate of a unique job gets the id of the first job.
      * @param {Iterable<NewJob>} jobs
      * @returns {Promise<JobRef[]>}
      */
