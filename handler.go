@@ -2,6 +2,7 @@ package consumer
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -66,6 +67,13 @@ func RetryAfter(delay time.Duration, cause error) error { return core.RetryAfter
 // DeferAfter runs the job again after delay without using an attempt. Use it when the job has not
 // failed, but cannot go on yet. After QueueConfig.MaxDefers times it counts as a retry.
 func DeferAfter(delay time.Duration, cause error) error { return core.DeferAfter(delay, cause) }
+
+// IsFailure reports whether a handler's error means that its job has failed, for middleware that counts or reports
+// failures. It is false for nil, [Discard], [DeferAfter], and a job that returns to its queue at a shutdown or a checkpoint.
+func IsFailure(err error) bool {
+	status := core.ResultOf(err).Status
+	return (status == core.StatusRetry || status == core.StatusFail) && !errors.Is(err, ErrStopping) && !errors.Is(err, ErrYield)
+}
 
 // Stopping returns a channel that is closed when the worker begins to shut down. A handler that would
 // outlast the shutdown timeout can then return [ErrStopping], which requeues its job without using an

@@ -3,6 +3,7 @@ package consumer_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -85,6 +86,21 @@ func TestARetryPolicyThatWouldNotApplyIsRefused(t *testing.T) {
 	} {
 		if c.err == nil || !strings.Contains(c.err.Error(), c.want) {
 			t.Errorf("got %v, want %q", c.err, c.want)
+		}
+	}
+}
+
+func TestOnlyErrorsThatCountAgainstAJobAreFailures(t *testing.T) {
+	t.Parallel()
+	cause := errors.New("the cause")
+	for _, err := range []error{cause, consumer.Fail(cause), consumer.RetryAfter(time.Second, cause), context.DeadlineExceeded} {
+		if !consumer.IsFailure(err) {
+			t.Errorf("%v is no failure", err)
+		}
+	}
+	for _, err := range []error{nil, consumer.Discard(cause), consumer.DeferAfter(time.Second, cause), consumer.ErrStopping, consumer.ErrYield} {
+		if consumer.IsFailure(err) || (err != nil && consumer.IsFailure(fmt.Errorf("wrapped: %w", err))) {
+			t.Errorf("%v is a failure", err)
 		}
 	}
 }

@@ -6,9 +6,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/testdriver"
 	"github.com/goconsumer/consumer/internal/wiring"
 )
 
@@ -186,7 +188,12 @@ func (c *Client) SubmitWorkflow(ctx context.Context, w Workflow) (id string, err
 		if tx != nil {
 			return workflows.Submitter.SubmitInTx(ctx, *tx, definition)
 		}
-		id, _, err := workflows.Submitter.Submit(ctx, definition)
+		id, created, err := workflows.Submitter.Submit(ctx, definition)
+		if created && service.TxRecorder != nil {
+			service.TxRecorder.RecordWorkflow(ctx, id, w.Name, c.tx != nil, slicex.Map(steps, func(step workflow.Step) testdriver.Step {
+				return testdriver.Step{Name: step.Name, Queue: step.Process, Outgoing: step.Outgoing}
+			}))
+		}
 		return id, err
 	})
 }

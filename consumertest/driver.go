@@ -42,6 +42,27 @@ func (d *driver) RecordTx(ctx context.Context, queue string, jobs []core.Outgoin
 	return core.NewPublisher(port{driver: d, queue: queue, inTx: true}, core.PublisherConfig{}).PublishBatch(ctx, jobs)
 }
 
+// ownWorkflow is the context key that marks the submission of the workflow under test.
+type ownWorkflow struct{}
+
+func (d *driver) RecordWorkflow(ctx context.Context, id, name string, inTx bool, steps []testdriver.Step) {
+	if ctx.Value(ownWorkflow{}) != nil {
+		return
+	}
+	submitted := Submitted{ID: id, Name: name, InTx: inTx, Jobs: map[string]Published{}}
+	for _, step := range steps {
+		submitted.Steps = append(submitted.Steps, step.Name)
+		if step.Job != nil {
+			job := *step.Job
+			job.ID = "" // The step gets one when it is released.
+			submitted.Jobs[step.Name] = Published{Job: &job, Queue: step.Queue, Delay: step.Delay, InTx: inTx}
+		}
+	}
+	d.recorder.mu.Lock()
+	defer d.recorder.mu.Unlock()
+	d.recorder.workflows = append(d.recorder.workflows, submitted)
+}
+
 func (*driver) Close(context.Context) error { return nil }
 
 // source redelivers retries without their delay.

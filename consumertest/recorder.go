@@ -28,14 +28,15 @@ import (
 	"github.com/goconsumer/consumer/database"
 )
 
-// Recorder holds the jobs that a client has published. It is safe for concurrent use.
+// Recorder holds the jobs that a client has published, and the workflows that it has submitted. It is safe for concurrent use.
 type Recorder struct {
 	t        testing.TB
 	runsStep func(core.Message) bool // selects the steps that run; nil: steps are recorded
 
-	mu   sync.Mutex
-	jobs []Published
-	err  error
+	mu        sync.Mutex
+	jobs      []Published
+	workflows []Submitted
+	err       error
 	// originals maps the storedForm of a job that middleware has changed to its first payload.
 	originals sync.Map
 }
@@ -46,6 +47,17 @@ type Published struct {
 	Queue string
 	Delay time.Duration
 	// InTx is true for a job of Client.WithTx. It stays recorded after a rollback.
+	InTx bool
+}
+
+// Submitted is a recorded workflow.
+type Submitted struct {
+	ID, Name string
+	// Steps has the names of all steps, each after those that come before it in a chain.
+	Steps []string
+	// Jobs has the job of each step by its name, as it was before the middleware of Client.Use. A signal step has none.
+	Jobs map[string]Published
+	// InTx is true for a workflow of Client.WithTx. It stays recorded after a rollback.
 	InTx bool
 }
 
@@ -65,6 +77,13 @@ func (r *Recorder) Jobs() []Published {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.Clone(r.jobs)
+}
+
+// Workflows returns the recorded workflows in the order in which they were submitted. A repeat of an id adds none.
+func (r *Recorder) Workflows() []Submitted {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Clone(r.workflows)
 }
 
 // FailWith makes publishing fail with err, as if the broker were down. nil ends that.

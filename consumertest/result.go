@@ -35,7 +35,7 @@ type Result struct {
 	Attempts []Attempt
 	// Checkpoint is the job's last checkpoint, as JSON. It is nil if there is none.
 	Checkpoint json.RawMessage
-	// Published holds the jobs that all attempts have published.
+	// Published holds the jobs and workflows of all attempts.
 	Published *Recorder
 }
 

@@ -57,7 +57,7 @@ func RunStep[P any](t testing.TB, register func(*consumer.Worker), job consumer.
 
 	definition := consumer.Workflow{Steps: needs.before(job.Step(stepUnderTest, payload))}
 	err := whileRunning(t.Context(), worker, func(ctx context.Context) error {
-		id, err := worker.Client().SubmitWorkflow(ctx, definition)
+		id, err := worker.Client().SubmitWorkflow(context.WithValue(ctx, ownWorkflow{}, true), definition)
 		if err != nil {
 			return err
 		}

@@ -110,7 +110,7 @@ func limitRuns(stop context.CancelCauseFunc) core.Listener {
 }
 
 func awaitWorkflow(ctx context.Context, client *consumer.Client, workflow consumer.Workflow, signals Signals) (*WorkflowResult, error) {
-	id, err := client.SubmitWorkflow(ctx, workflow)
+	id, err := client.SubmitWorkflow(context.WithValue(ctx, ownWorkflow{}, true), workflow)
 	if err != nil {
 		return nil, err
 	}

@@ -129,3 +129,30 @@ func TestStepFunctionsOutsideAWorkflow(t *testing.T) {
 		t.Error(result)
 	}
 }
+
+func TestTheWorkflowsOfAHandlerAreRecorded(t *testing.T) {
+	t.Parallel()
+	start := consumer.Define[amount]("q", "start")
+	register := func(w *consumer.Worker) {
+		start.Handle(w, func(ctx context.Context, a amount) error {
+			steps := consumer.Chain(square.Step("first", a), square.Step("second", a, consumer.Delay(time.Hour)))
+			client := consumer.ClientFrom(ctx).WithTx(consumertest.Tx())
+			_, err := client.SubmitWorkflow(ctx, consumer.Workflow{ID: "w-7", Name: "squares", Steps: steps})
+			_, repeated := client.SubmitWorkflow(ctx, consumer.Workflow{ID: "w-7", Name: "squares", Steps: steps})
+			return errors.Join(err, repeated)
+		})
+	}
+	for name, recorder := range map[string]*consumertest.Recorder{
+		"a job":  consumertest.Run(t, register, start, amount{}).Published,
+		"a step": consumertest.RunStep(t, register, start, amount{}, nil).Published,
+	} {
+		all := recorder.Workflows()
+		if len(all) != 1 {
+			t.Fatalf("%s has submitted %+v", name, all)
+		}
+		w, second := all[0], all[0].Jobs["second"]
+		if w.ID != "w-7" || w.Name != "squares" || !w.InTx || strings.Join(w.Steps, " ") != "first second" || second.Type != square.Type() || second.Delay != time.Hour {
+			t.Errorf("%s has submitted %+v", name, w)
+		}
+	}
+}

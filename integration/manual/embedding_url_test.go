@@ -167,7 +167,7 @@ func TestAGoServiceIsOperatedByItsURL(t *testing.T) {
 		o.await("move --from=ordres --to=orders", "moved 1 job")
 		o.expect("jobs ls --process=orders", 0, mistyped)
 		o.expect("dlq ls --process=order", cli.ExitUsage, "did you mean orders?")
-		for _, command := range []string{"doctor", "schedules ls", "run --all", "publish --process=orders --type=a"} {
+		for _, command := range []string{"run --all", "serve", "topology apply", "config show"} {
 			o.expect(command, cli.ExitUsage, "only the service's program has")
 		}
 	})
@@ -181,6 +181,94 @@ func TestStatusByURLKnowsTheSchedulesOfTheProgram(t *testing.T) {
 		failUntilFixed(worker, closeOrder)
 		startWorker(t, worker)
 		o.await("status -o json", "the latest job of schedule sweep has died")
+	})
+}
+
+func TestEveryCommandThatOperatesOrDiagnosesTakesAURL(t *testing.T) {
+	t.Parallel()
+	eachStore(t, func(t *testing.T, o operator) {
+		limited := consumer.WithQueue("orders", consumer.QueueConfig{ConcurrencyLimit: consumer.ConcurrencyLimit{Limit: 2, By: "meta.tenantId"}, CircuitBreaker: &consumer.CircuitBreaker{}})
+		worker := consumer.NewWorker(openDriver(t, o.url), "orders", limited, quiet)
+		failUntilFixed(worker, consumer.Define[order]("orders", "order.close", consumer.Retry(consumer.RetryPolicy{MaxAttempts: 7}))).Store(true)
+		startWorker(t, worker)
+		o.await("stats", "orders")
+
+		if _, report := o.run("doctor"); !strings.Contains(report, "connected") || strings.Contains(report, "handlers") || strings.Contains(report, "ERROR") {
+			t.Errorf("doctor says:\n%s", report)
+		}
+		o.expect("explain --process=orders -o json", 0, `"types": "order.close"`, `"max_attempts": 7`)
+		o.expect(`publish --process=orders --type=order.close --payload={"ID":7} --id=by-url --wait`, 0)
+		o.expect("jobs ls --state=completed", 0, "by-url")
+		file := filepath.Join(t.TempDir(), "workflow.json")
+		testenv.Must(t, os.WriteFile(file, []byte(`{"id":"by-url","steps":[{"name":"close","process":"orders","type":"order.close"}]}`), 0o600))
+		o.expect("workflows submit --wait --file="+file, 0)
+		o.expect("workflows ls", 0, "by-url", "succeeded")
+		o.expect("schedules create hourly --every=1h --process=orders --type=order.close", 0)
+		o.expect("schedules ls", 0, "hourly")
+		o.expect("concurrency set 3 --process=orders", 0)
+		o.expect("publish --process=orders --type=order.close --id=later --delay=1h", 0)
+		o.expect("erase --where=payload.ID=7 --yes", 0, "1 job")
+		o.expect("empty --process=orders --yes", 0, "1")
+		o.expect("audit", 0, "empty")
+		for _, command := range []string{"list", "limits", "breakers ls", "peek --process=orders", "history"} {
+			o.expect(command, 0)
+		}
+	})
+}
+
+func TestAnyClientOperatesTheSchedulesOfAWorkersCode(t *testing.T) {
+	t.Parallel()
+	eachStore(t, func(t *testing.T, o operator) {
+		nightly := consumer.WithSchedule(closeOrder.Schedule(consumer.Schedule{Name: "nightly", Cron: "0 3 1 1 *"}, order{7}))
+		worker := consumer.NewWorker(openDriver(t, o.url), "orders", nightly, quiet)
+		addSeal := func(next consumer.PublishFunc) consumer.PublishFunc {
+			return func(ctx context.Context, jobs []consumer.NewJob) error {
+				testenv.Must(t, jobs[0].Meta.Set("seal", jobs[0].Meta.String("seal")+"once"))
+				return next(ctx, jobs)
+			}
+		}
+		worker.Client().Use(addSeal)
+		failUntilFixed(worker, closeOrder).Store(true)
+		startWorker(t, worker)
+		o.await("schedules ls", "active")
+		web := consumer.NewClient(openDriver(t, o.url), quiet)
+		t.Cleanup(web.Close)
+		web.Use(addSeal)
+
+		page, err := web.Schedules(t.Context(), consumer.ScheduleQuery{})
+		if err != nil || len(page.Schedules) != 1 || string(page.Schedules[0].Payload) != `{"ID":7}` {
+			t.Errorf("the web process lists %+v, %v", page, err)
+		}
+		id, err := web.RunSchedule(t.Context(), "nightly")
+		testenv.Must(t, errors.Join(err, web.Wait(t.Context(), id, nil)))
+		job, err := web.Job(t.Context(), id)
+		if err != nil || string(job.Payload) != `{"ID":7}` || !strings.Contains(string(job.Meta), `"seal":"once"`) || !strings.Contains(string(job.Meta), `"schedule":"nightly"`) {
+			t.Errorf("its job has %s and %s, %v", job.Payload, job.Meta, err)
+		}
+		testenv.Must(t, web.PauseSchedule(t.Context(), "nightly"))
+		if status, err := worker.Client().Schedule(t.Context(), "nightly"); err != nil || !status.Paused {
+			t.Errorf("the worker sees %+v, %v", status, err)
+		}
+		o.expect("schedules resume nightly", 0)
+		o.expect("schedules run nightly", 0)
+		if err := web.DeleteSchedule(t.Context(), "nightly"); err == nil || !strings.Contains(err.Error(), "pause it") {
+			t.Errorf("deleting it returns %v", err)
+		}
+
+		// Another service uses the same name, so a client must know which one it means.
+		other := consumer.Define[order]("mail", "mail.send")
+		neighbour := consumer.NewWorker(openDriver(t, o.url), "mail", consumer.WithSchedule(other.Schedule(consumer.Schedule{Name: "nightly", Cron: "0 4 1 1 *"}, order{})), quiet)
+		failUntilFixed(neighbour, other)
+		startWorker(t, neighbour)
+		o.await("schedules ls", "mail.send")
+		if err := web.PauseSchedule(t.Context(), "nightly"); !errors.Is(err, consumer.ErrInvalid) {
+			t.Errorf("an ambiguous name returns %v", err)
+		}
+		declared := consumer.NewClient(openDriver(t, o.url), consumer.WithQueue("orders", consumer.QueueConfig{}), quiet)
+		t.Cleanup(declared.Close)
+		if status, err := declared.Schedule(t.Context(), "nightly"); err != nil || status.Process != "orders" {
+			t.Errorf("a client of orders finds %+v, %v", status, err)
+		}
 	})
 }
 

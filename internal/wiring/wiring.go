@@ -130,7 +130,8 @@ func Build(cfg *config.Config, opts Options) (*Service, error) {
 	s.Audit = audit.New(s.Logger(), func() *host.Stores { return s.Stores })
 	s.Tracing = tracing.New(tracing.Deps{Settings: s.Settings, Connections: s.Connections})
 	s.Manifests = manifest.New(manifest.Deps{
-		Settings: s.Settings, Connections: s.Connections, Stores: s.Stores, Queues: s.Queues, Runner: s.Runner, Tracking: s.Tracking,
+		Settings: s.Settings, Connections: s.Connections, Stores: s.Stores, Publishers: s.Publishers,
+		Queues: s.Queues, Runner: s.Runner, Tracking: s.Tracking,
 	})
 	s.Unique = unique.New(unique.Deps{
 		Settings: s.Settings, Stores: s.Stores, Queues: s.Queues, Reconciler: s.Reconciler, IsTracked: s.Tracker != nil,
@@ -156,7 +157,8 @@ func Build(cfg *config.Config, opts Options) (*Service, error) {
 		History: s.History, Tracing: s.Tracing, Tracker: s.Tracker,
 	})
 	s.Schedules = schedule.New(schedule.Deps{
-		Settings: s.Settings, Connections: s.Connections, Stores: s.Stores, Publishers: s.Publishers, Runner: s.Runner, Fleet: s.Fleet,
+		Settings: s.Settings, Connections: s.Connections, Stores: s.Stores, Publishers: s.Publishers,
+		Manifests: s.Manifests, Runner: s.Runner, Fleet: s.Fleet,
 	})
 	s.Outcomes = outcome.New(outcome.Deps{Settings: s.Settings, Stores: s.Stores})
 	return s, nil

@@ -101,8 +101,7 @@ Exit codes: 0 success, 1 failure, 2 wrong usage, 69 broker unreachable, 78 inval
 	root.SetFlagErrorFunc(app.FlagError)
 	flags := root.PersistentFlags()
 	flags.StringVar(&p.ConfigPath, "config", "", "config file (default $CONSUMER_CONFIG, else ./consumer.yaml)")
-	flags.StringArrayVar(&p.URLs, "url", nil, "`URL` of the Redis or PostgreSQL of a Go service that has no config file; repeat it for another broker. For "+
-		strings.Join(app.URLCommands, ", "))
+	flags.StringArrayVar(&p.URLs, "url", nil, "`URL` of the Redis or PostgreSQL of a Go service that has no config file; repeat it for another broker")
 	flags.StringVar(&p.AppConfig, "app-config", "", "command, as a JSON list, that prints a base config for the config file to extend; - reads that config from stdin")
 	flags.StringVar(&p.LogFormat, "log-format", "auto", "json, text, or auto: json unless stderr is a terminal")
 	flags.StringVar(&p.LogLevel, "log-level", "info", "debug, info, warn or error; at a terminal, only run and serve log unless this or --log-format is given")

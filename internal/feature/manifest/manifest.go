@@ -1,7 +1,7 @@
 // Package manifest lets the command line operate a Go worker that has no config file. The worker stores its settings in
 // the state store, and the command line builds a config from them.
 //
-// A manifest has no URL, secret or payload, and cannot hold code. View refuses the actions that need those.
+// A manifest has no URL or secret, and cannot hold code. View refuses the actions that need those.
 package manifest
 
 import (
@@ -14,6 +14,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
+	scheduling "github.com/goconsumer/consumer/internal/feature/schedule"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/address"
 	"github.com/goconsumer/consumer/internal/shared/schedule"
@@ -43,7 +44,9 @@ type manifest struct {
 	TracksElsewhere bool `json:"tracks_elsewhere,omitempty"`
 	// Schedules have no payload and no meta.
 	Schedules []schedule.Schedule `json:"schedules,omitempty"`
-	HasOutbox bool                `json:"has_outbox,omitempty"`
+	// ScheduledJobs has their envelopes by name.
+	ScheduledJobs map[string][]byte `json:"scheduled_jobs,omitempty"`
+	HasOutbox     bool              `json:"has_outbox,omitempty"`
 }
 
 type queue struct {
@@ -70,7 +73,11 @@ type Deps struct {
 	Queues interface {
 		Locate(*config.Process) address.Location
 	}
-	Runner   interface{ Host() *host.Host }
+	Publishers scheduling.Interceptor
+	Runner     interface {
+		Host() *host.Host
+		RetryRules(*config.Process) ([]core.RetryRule, error)
+	}
 	Tracking interface{ IsOn(transport string) bool }
 }
 
@@ -83,8 +90,7 @@ func New(deps Deps) *Feature { return &Feature{Deps: deps} }
 // Attachment is on in a worker that has no config file, and a state store on a server.
 func (f *Feature) Attachment() host.Attachment {
 	a := host.Attachment{Name: "manifest"}
-	cfg := f.Config()
-	if cfg.Path != "" || cfg.State == nil || cfg.State.Transport == "" || cfg.State.NoFleet {
+	if f.Config().Path != "" || !f.isShared() {
 		return a
 	}
 	a.Run = func(ctx context.Context) error {
@@ -93,6 +99,7 @@ func (f *Feature) Attachment() host.Attachment {
 			return err
 		}
 		own := f.describe()
+		f.addSchedules(ctx, &own)
 		f.Stores.Poll(ctx, 0, nil, func() time.Duration {
 			limited, cancel := context.WithTimeout(ctx, writeInterval)
 			defer cancel()
@@ -129,11 +136,6 @@ func (f *Feature) describe() manifest {
 	for _, running := range f.Runner.Host().Manager().Status() {
 		m.Queues = append(m.Queues, f.describeQueue(cfg.Process(running.Name)))
 	}
-	for _, entry := range cfg.Schedules {
-		entry.Payload = nil
-		entry.Meta = nil
-		m.Schedules = append(m.Schedules, entry)
-	}
 	return m
 }
 
@@ -143,9 +145,8 @@ func (f *Feature) describeQueue(p *config.Process) queue {
 	// These can hold secrets.
 	q.Process.Options = nil
 	q.Process.DeadDatabase = config.Database{}
-	if !f.isOnStateServer(p.Transport) {
-		q.OtherBroker = f.Connections.KindOf(p.Transport).Name
-	}
+	q.OtherBroker = f.otherBroker(p)
+	q.Process.RetryTypes, _ = f.Runner.RetryRules(p) // The worker has started, so its handlers are valid.
 	return q
 }
 

@@ -7,13 +7,11 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/address"
-	"github.com/goconsumer/consumer/internal/shared/schedule"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/processes"
 )
@@ -103,18 +101,8 @@ func (f *Feature) Process(ctx context.Context, name string) (*config.Process, er
 
 // addAll expects the newest manifest first.
 func (v *View) addAll(f *Feature, stored []state.Report[manifest]) error {
-	newestAge := map[string]time.Duration{}
 	for _, report := range stored {
 		m := report.Value
-		_, isKnown := newestAge[m.Program]
-		if !isKnown {
-			newestAge[m.Program] = report.Age
-		}
-		// A program that runs on without these queues has also dropped their schedules.
-		isSuperseded := report.Age-newestAge[m.Program] > 2*writeInterval
-		if !isSuperseded {
-			v.addSchedules(m.Schedules)
-		}
 		for _, q := range m.Queues {
 			if v.Config.Process(q.Process.Name) != nil {
 				continue
@@ -127,15 +115,6 @@ func (v *View) addAll(f *Feature, stored []state.Report[manifest]) error {
 		}
 	}
 	return nil
-}
-
-func (v *View) addSchedules(entries []schedule.Schedule) {
-	for _, entry := range entries {
-		isKnown := slices.ContainsFunc(v.Config.Schedules, func(other schedule.Schedule) bool { return other.Name == entry.Name })
-		if !isKnown {
-			v.Config.Schedules = append(v.Config.Schedules, entry)
-		}
-	}
 }
 
 func (v *View) addQueue(f *Feature, q queue) error {

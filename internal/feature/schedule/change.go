@@ -56,6 +56,10 @@ func put(ctx context.Context, f *Feature, entry schedule.Schedule, replace repla
 
 // Update changes fields of a run-time schedule, but not its name. It may call edit several times.
 func (f *Feature) Update(ctx context.Context, name string, edit func(*schedule.Schedule)) (schedule.Status, error) {
+	return orOthers(ctx, f, name, func(f *Feature) (schedule.Status, error) { return update(ctx, f, name, edit) })
+}
+
+func update(ctx context.Context, f *Feature, name string, edit func(*schedule.Schedule)) (schedule.Status, error) {
 	return define(ctx, f, name, func(old *record) (schedule.Schedule, error) {
 		if old == nil || !old.isServed(ctx, f) {
 			return schedule.Schedule{}, unknown(f, name)
@@ -143,7 +147,11 @@ func checkOtherConfigs(ctx context.Context, c catalog, r *record, now time.Time)
 }
 
 // SetPaused pauses or resumes a schedule on all hosts. Ticks during a pause are never published.
-func (f *Feature) SetPaused(ctx context.Context, name string, paused bool) (status schedule.Status, err error) {
+func (f *Feature) SetPaused(ctx context.Context, name string, paused bool) (schedule.Status, error) {
+	return orOthers(ctx, f, name, func(f *Feature) (schedule.Status, error) { return setPaused(ctx, f, name, paused) })
+}
+
+func setPaused(ctx context.Context, f *Feature, name string, paused bool) (status schedule.Status, err error) {
 	if entry, ok := configured(f, name); ok {
 		return setConfigPaused(ctx, f, entry, paused)
 	}
@@ -189,6 +197,11 @@ func setConfigPaused(ctx context.Context, f *Feature, entry schedule.Schedule, p
 
 // Delete removes a run-time schedule, also one that the config shadows. Published jobs stay.
 func (f *Feature) Delete(ctx context.Context, name string) error {
+	_, err := orOthers(ctx, f, name, func(f *Feature) (struct{}, error) { return struct{}{}, remove(ctx, f, name) })
+	return err
+}
+
+func remove(ctx context.Context, f *Feature, name string) error {
 	err := withStored(ctx, f, name, func(c catalog, old *record, _ time.Time) error {
 		if err := c.delete(ctx, old); err != nil {
 			return err
@@ -207,10 +220,19 @@ func (f *Feature) Delete(ctx context.Context, name string) error {
 
 // Run publishes a schedule's job now, with a new id, even if it is paused. The ticks are not affected.
 func (f *Feature) Run(ctx context.Context, name string) (jobID string, err error) {
+	return orOthers(ctx, f, name, func(f *Feature) (string, error) { return runNow(ctx, f, name) })
+}
+
+func runNow(ctx context.Context, f *Feature, name string) (jobID string, err error) {
 	entry, ok := configured(f, name)
-	publish := f.Publishers.Publish
-	if !ok {
-		publish = f.Publishers.Forward
+	publish := f.Publishers.Forward // A stored job has passed the middleware.
+	switch {
+	case ok && len(f.others) == 0:
+		publish = f.Publishers.Publish
+	case ok && entry.Payload == nil:
+		return "", host.Errorf(host.ErrInvalid, "only its worker can run schedule %q, whose job is not stored: "+
+			"that is over %d bytes, or refused by the publish middleware, or the worker is of an earlier release", name, MaxSize)
+	case !ok:
 		err = withStored(ctx, f, name, func(_ catalog, r *record, _ time.Time) error {
 			entry = r.schedule()
 			entry.Process, ok = r.Shard.reachable(f)

@@ -48,6 +48,7 @@ func (f *Feature) RecentDrops(ctx context.Context) (drops []Drop, truncated bool
 	if len(names) == 0 {
 		return nil, false, err
 	}
+	f, _ = f.withOthers(ctx, f.isDeclared) // The next read reports an outage.
 	byName, err := readDrops(ctx, c.failures, names)
 	for _, name := range names {
 		drop, found := byName[name]

@@ -9,6 +9,7 @@ package schedule
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -42,10 +43,12 @@ type Deps struct {
 	}
 	Publishers interface {
 		CheckJob(*config.Process, core.Outgoing) error
-		Create(context.Context, []host.NewJob, func(context.Context) error) error
+		Interceptor
 		Forward(ctx context.Context, process string, jobs []core.Outgoing) []error
-		Intercepts() bool
 		Publish(ctx context.Context, process string, jobs []core.Outgoing) []error
+	}
+	Manifests interface {
+		Schedules(context.Context) ([]schedule.Schedule, error)
 	}
 	Runner interface{ Host() *host.Host }
 	Fleet  interface {
@@ -58,14 +61,19 @@ type Feature struct {
 	Deps
 	changed     chan struct{} // wakes the poller after a change through this program
 	failedTicks *failureWriter
+	*catalogState
+	// others are the schedules that a view has from other programs; see withOthers.
+	others []schedule.Schedule
+}
 
+type catalogState struct {
 	mu    sync.Mutex
 	store *state.Store // nil until the first use
 }
 
 // New returns the feature of a program.
 func New(deps Deps) *Feature {
-	f := &Feature{Deps: deps, changed: make(chan struct{}, 1)}
+	f := &Feature{Deps: deps, changed: make(chan struct{}, 1), catalogState: new(catalogState)}
 	f.failedTicks = newFailureWriter(f, failedTicks)
 	return f
 }
@@ -147,9 +155,9 @@ func noCatalog(err error) bool {
 	return errors.Is(err, errors.ErrUnsupported) || errors.Is(err, host.ErrEmbedded)
 }
 
-// configured looks up a schedule of the config.
+// configured looks up a schedule of the config, or of a view.
 func configured(f *Feature, name string) (schedule.Schedule, bool) {
-	for _, entry := range f.Config().Schedules {
+	for _, entry := range slices.Concat(f.Config().Schedules, f.others) {
 		if entry.Name == name {
 			return entry, true
 		}

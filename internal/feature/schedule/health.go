@@ -151,6 +151,7 @@ func (f *Feature) Unhealthy(ctx context.Context) (found []schedule.Status, trunc
 	if _, err := f.Stores.HostsState("schedules"); err != nil {
 		return nil, false, err
 	}
+	f, _ = f.withOthers(ctx, f.isDeclared) // The next read reports an outage.
 	page, err := list(ctx, f, schedule.Query{Source: schedule.SourceConfig})
 	if err != nil {
 		return nil, false, err

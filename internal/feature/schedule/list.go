@@ -17,7 +17,11 @@ import (
 const defaultPageSize = 100 // beyond the schedules of the config
 
 // Get describes one schedule. The config's comes first if there are two of that name.
-func (f *Feature) Get(ctx context.Context, name string) (status schedule.Status, err error) {
+func (f *Feature) Get(ctx context.Context, name string) (schedule.Status, error) {
+	return orOthers(ctx, f, name, func(f *Feature) (schedule.Status, error) { return get(ctx, f, name) })
+}
+
+func get(ctx context.Context, f *Feature, name string) (status schedule.Status, err error) {
 	if entry, ok := configured(f, name); ok {
 		var line timeline
 		status, line, err = describe(entry)
@@ -39,16 +43,17 @@ func (f *Feature) Get(ctx context.Context, name string) (status schedule.Status,
 // List returns a page of schedules. If the state store fails, it returns the error together with
 // the schedules of the config, whose state is then unknown.
 func (f *Feature) List(ctx context.Context, q schedule.Query) (schedule.Page, error) {
-	page, err := listWhere(ctx, f, q)
+	view, _ := f.withOthers(ctx, func(schedule.Schedule) bool { return true }) // The next read reports an outage.
+	page, err := listWhere(ctx, view, q)
 	if err != nil {
 		return page, err
 	}
-	return page, addFailures(ctx, f, page.Schedules)
+	return page, addFailures(ctx, view, page.Schedules)
 }
 
 // list is List without addFailures and q.Where.
 func list(ctx context.Context, f *Feature, q schedule.Query) (schedule.Page, error) {
-	page, entries := schedule.Page{Schedules: []schedule.Status{}}, f.Config().Schedules
+	page, entries := schedule.Page{Schedules: []schedule.Status{}}, slices.Concat(f.Config().Schedules, f.others)
 	index, number, err := checkQuery(q)
 	if err != nil {
 		return page, err
@@ -170,7 +175,9 @@ func (r *record) definition(source schedule.Source) schedule.Status {
 
 func (r *record) status(f *Feature, now time.Time) schedule.Status {
 	status := r.definition(schedule.SourceRuntime)
-	_, status.Shadowed = configured(f, r.name)
+	isNamesake := func(entry schedule.Schedule) bool { return entry.Name == r.name }
+	isInItsQueue := func(entry schedule.Schedule) bool { return isNamesake(entry) && entry.Process == r.Process }
+	status.Shadowed = slices.ContainsFunc(f.Config().Schedules, isNamesake) || slices.ContainsFunc(f.others, isInItsQueue)
 	table, err := r.timetable()
 	if err != nil {
 		status.Error = err.Error()

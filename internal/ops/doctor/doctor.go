@@ -164,7 +164,8 @@ func (c *checkup) deadLetterPolicy() {
 }
 
 func (c *checkup) handlers(handlers []describe.HandlerInfo) {
-	if len(handlers) == 0 {
+	isInWorker := c.service.Config().Path == "" // The config is from a manifest.
+	if len(handlers) == 0 && !isInWorker {
 		c.Add("handlers", transport.SeverityWarning, "this program has no handlers for the process",
 			"run refuses to start it", "add a handlers section, or use the program that has the Go handlers")
 	}

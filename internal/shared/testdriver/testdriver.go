@@ -10,9 +10,16 @@ import (
 // Queue is the process in which consumertest runs the steps of queues that have no settings.
 const Queue = "consumertest"
 
-// TxRecorder is a driver that also records the jobs that a client has written to the outbox.
+// TxRecorder is a driver that also records the jobs that a client has written to the outbox, and its workflows.
 type TxRecorder interface {
 	RecordTx(ctx context.Context, queue string, jobs []core.Outgoing) []error
+	RecordWorkflow(ctx context.Context, id, name string, inTx bool, steps []Step)
+}
+
+// Step is a step of a submitted workflow. Its job is nil if it waits for a signal.
+type Step struct {
+	Name, Queue string
+	core.Outgoing
 }
 
 type driverKey struct{}

@@ -23,12 +23,12 @@ import (
 // manifestTimeout bounds the wait for the store of --url.
 const manifestTimeout = 8 * time.Second
 
-// URLCommands lists the commands that take --url. The others need settings that only the service's program has.
-var URLCommands = []string{"status", "stats", "hosts", "failures", "limits", "jobs", "dlq", "move", "reassign", "pause", "resume", "db migrate"}
+// programCommands take no --url. They need handlers, files, one host's address, or settings that no manifest has.
+var programCommands = []string{"run", "serve", "debug", "demo", "bench", "init", "config", "topology", "notify", "start", "stop", "restart"}
 
 // takesURL is given the words that follow the program's name.
 func takesURL(words string) bool {
-	return slices.ContainsFunc(URLCommands, func(name string) bool { return strings.HasPrefix(words+" ", name+" ") })
+	return !slices.ContainsFunc(programCommands, func(name string) bool { return strings.HasPrefix(words+" ", name+" ") })
 }
 
 // ReadURL builds the config of a command that has --url.
@@ -43,8 +43,7 @@ func (p *Program) ReadURL(cmd *cobra.Command) error {
 	kind, _ := store.transports.Find(url)
 	switch {
 	case !takesURL(name):
-		return UsageErrorf("%s needs settings that only the service's program has, so it takes no --url; these commands do: %s",
-			name, strings.Join(URLCommands, ", "))
+		return UsageErrorf("%s needs settings that only the service's program has, so it takes no --url", name)
 	case p.ConfigPath != "" || p.AppConfig != "":
 		return UsageErrorf("--url replaces the config, so it cannot be combined with --config or --app-config")
 	case !kind.Traits.HostsStores && !kind.Traits.HostsTables:
@@ -63,7 +62,10 @@ func (p *Program) ReadURL(cmd *cobra.Command) error {
 		return BrokerError(fmt.Errorf("read the queues of %s: %w", mask.URL(url), err))
 	}
 	p.View = view
-	p.changesQueues = name == "move" || (strings.HasPrefix(name, "dlq ") && IsAudited(cmd))
+	p.changesQueues = slices.Contains([]string{"move", "empty", "rewind"}, name) || (strings.HasPrefix(name, "dlq ") && IsAudited(cmd))
+	if name == "erase" && len(view.Gaps) > 0 { // It would leave data behind.
+		return view.Gaps[0].Err()
+	}
 	if strings.HasPrefix(name, "jobs ") || name == "failures" {
 		return p.checkRecords()
 	}
