@@ -101,3 +101,18 @@ func TestTenThousandTenantsHaveTheirOwnConcurrency(t *testing.T) {
 		o.expect("limits", 0, "9900 more keys")
 	})
 }
+
+func TestARaisedRateReachesTheJobsThatAFairQueueKeeps(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	eachStore(t, func(t *testing.T, o operator) {
+		released := make(chan struct{})
+		close(released)
+		limits := consumer.QueueConfig{FairBy: "meta.tenantId", RateLimit: consumer.RateLimit{Limit: 1, Per: time.Hour, By: "meta.tenantId"}}
+		s := startTenantService(t, o, limits, released)
+		s.publish(t, "acme", 100)
+		o.await("limits", "acme")
+		testenv.Must(t, s.SetKeyLimit(t.Context(), "hooks", "acme", consumer.KeyLimit{Rate: 100, Per: time.Second}))
+		e2e.Eventually(t, patience, "all jobs have run", func() bool { return s.acme.Load() == 100 })
+	})
+}
