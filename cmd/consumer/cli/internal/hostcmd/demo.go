@@ -1,6 +1,7 @@
 package hostcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,7 +12,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -20,6 +20,8 @@ import (
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/slicex"
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/wiring"
@@ -59,19 +61,11 @@ func demoCommand(p *app.Program) *cobra.Command {
 // demo publishes sample jobs to each embedded broker, consumes them, and checks the engines'
 // events against the brokers' queue statistics.
 type demo struct {
-	program   *app.Program
-	out       io.Writer
-	tally     *demoTally
-	kinds     []demoKind
-	processes []*demoProcess
-}
-
-// demoProcess is one process on one broker.
-type demoProcess struct {
-	name     string
-	binding  core.Binding
-	driver   core.Driver
-	messages []core.Message
+	program *app.Program
+	service *wiring.Service
+	out     io.Writer
+	tally   *demoTally
+	kinds   []demoKind
 }
 
 // demoConfig has one process on each embedded broker.
@@ -88,32 +82,14 @@ processes:
   demo-kafka: {transport: kafka, queue: demo}
 `
 
-func (d *demo) run(ctx context.Context) error {
-	service, err := openDemo(d.program, []byte(demoConfig), d.registry)
+func (d *demo) run(ctx context.Context) (err error) {
+	d.service, err = openDemo(d.program, []byte(demoConfig), d.registry)
 	if err != nil {
 		return err
 	}
-	defer service.Close()
-	published := 0
-	for _, process := range service.Config().Processes {
-		proc := &demoProcess{name: process.Transport, binding: service.Binding(process)}
-		d.processes = append(d.processes, proc)
-		proc.driver, err = service.Connections.CurrentDriver(proc.name)
-		if err != nil {
-			return err
-		}
-		proc.messages, err = demoMessages(d.kinds)
-		if err != nil {
-			return err
-		}
-		published += len(proc.messages)
-	}
-	running, err := service.Runner.NewHost(service.Config().Processes, host.RunOptions{Listeners: []core.Listener{d.tally.listen}})
+	defer d.service.Close()
+	published, err := d.consume(ctx)
 	if err != nil {
-		return err
-	}
-	d.printIntro()
-	if err := d.consume(ctx, running, published); err != nil {
 		return err
 	}
 	return d.summarize(ctx, published)
@@ -147,26 +123,36 @@ func (d *demo) registry() (*core.Registry, error) {
 }
 
 // consume runs the host, publishes the messages and stops the host when all have finished.
-func (d *demo) consume(ctx context.Context, running *host.Host, published int) error {
-	hosting, stop := context.WithCancelCause(ctx)
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	defer stop(nil)
-	wg.Go(func() { stop(running.Run(hosting)) }) // an early exit becomes the context's cause
-	for _, proc := range d.processes {
-		if err := proc.publish(ctx); err != nil {
-			return fmt.Errorf("publish the sample jobs on %s: %w", proc.name, err)
-		}
+func (d *demo) consume(ctx context.Context) (published int, _ error) {
+	processes := d.service.Config().Processes
+	running, err := d.service.Runner.NewHost(processes, host.RunOptions{Listeners: []core.Listener{d.tally.listen}})
+	if err != nil {
+		return 0, err
 	}
-	return d.awaitAll(hosting, published)
+	d.printIntro()
+	hosting, stop := context.WithCancelCause(ctx)
+	defer wait.Start(ctx, func(ctx context.Context) { stop(running.Run(ctx)) })() // an early exit becomes the cause of hosting
+	for _, process := range processes {
+		n, err := d.publish(ctx, process.Name)
+		if err != nil {
+			return 0, fmt.Errorf("publish the sample jobs on %s: %w", process.Transport, err)
+		}
+		published += n
+	}
+	return published, d.awaitAll(hosting, published)
 }
 
-func (s *demoProcess) publish(ctx context.Context) error {
-	port, err := s.driver.OpenPublisher(ctx, s.binding)
+// publish bypasses the checks of a publisher, because one message is malformed.
+func (d *demo) publish(ctx context.Context, process string) (published int, _ error) {
+	messages, err := demoMessages(d.kinds)
 	if err != nil {
-		return err
+		return 0, err
 	}
-	return errors.Join(errors.Join(port.Publish(ctx, s.messages)...), port.Close(ctx))
+	port, err := d.service.Publishers.Port(ctx, process)
+	if err != nil {
+		return 0, err
+	}
+	return len(messages), errors.Join(port.Publish(ctx, messages)...)
 }
 
 // awaitAll waits for all published jobs to finish, with a progress bar on a terminal.
@@ -199,13 +185,15 @@ func (d *demo) awaitAll(ctx context.Context, published int) error {
 }
 
 func (d *demo) printIntro() {
-	fmt.Fprintf(d.out, "%d sample jobs each on an embedded Redis and an embedded Kafka, with the same handlers.\nMany of them fail on purpose:\n\n", len(d.processes[0].messages))
+	const expired, malformed = 2, 1
+	total := expired + malformed + slicex.Sum(d.kinds, func(kind demoKind) int { return kind.count })
+	fmt.Fprintf(d.out, "%d sample jobs each on an embedded Redis and an embedded Kafka, with the same handlers.\nMany of them fail on purpose:\n\n", total)
 	t := app.NewTable(d.out, "type", "jobs", "what it does")
 	for _, kind := range d.kinds {
 		t.AppendRow([]any{kind.jobType, kind.count, kind.description})
 	}
-	t.AppendRow([]any{"demo.success", 2, "is past its deadline: discarded as expired"})
-	t.AppendRow([]any{"(malformed)", 1, "is not an envelope: dead letter with the raw bytes"})
+	t.AppendRow([]any{"demo.success", expired, "is past its deadline: discarded as expired"})
+	t.AppendRow([]any{"(malformed)", malformed, "is not an envelope: dead letter with the raw bytes"})
 	t.Render()
 	fmt.Fprintln(d.out)
 }
@@ -246,19 +234,22 @@ func (d *demo) summarize(ctx context.Context, published int) error {
 		t.AppendRow([]any{"dead: " + reason, tally.reasons[reason]})
 	}
 	t.Render()
-	fmt.Fprintf(d.out, "\nintermediate outcomes: %s, %s\n", app.Counted(tally.retries, "retry", "retries"), app.Counted(tally.deferred, "deferral", "deferrals"))
+	fmt.Fprintf(d.out, "\nintermediate outcomes: %s, %s\n", app.Counted(tally.outcomes[core.OutcomeRequeued], "retry", "retries"), app.Counted(tally.outcomes[core.OutcomeDeferred], "deferral", "deferrals"))
 
-	var totals queueTotals
-	for _, proc := range d.processes {
-		if err := proc.addQueueTotals(ctx, &totals); err != nil {
-			return err
+	var waiting, stored int64
+	for _, process := range d.service.Config().Processes {
+		stats, err := d.service.Queues.Inspect(ctx, process.Name)
+		if err != nil {
+			return fmt.Errorf("inspect the embedded %s: %w", process.Transport, err)
 		}
+		waiting += known(stats.Ready) + known(stats.Delayed) + known(stats.InFlight)
+		stored += known(stats.Dead)
 	}
 	switch {
 	case published != success+discarded+dead:
 		return fmt.Errorf("the summary does not add up: %d published, %d ended", published, success+discarded+dead)
-	case totals.waiting != 0 || totals.dead != int64(dead):
-		return fmt.Errorf("the brokers hold %d waiting jobs and %d dead letters, the summary says 0 and %d", totals.waiting, totals.dead, dead)
+	case waiting != 0 || stored != int64(dead):
+		return fmt.Errorf("the brokers hold %d waiting jobs and %d dead letters, the summary says 0 and %d", waiting, stored, dead)
 	}
 	d.printConclusion()
 	// Scripts read the totals from the last line.
@@ -266,25 +257,5 @@ func (d *demo) summarize(ctx context.Context, published int) error {
 	return nil
 }
 
-type queueTotals struct{ waiting, dead int64 }
-
-// addQueueTotals adds the broker's queue statistics to totals.
-func (s *demoProcess) addQueueTotals(ctx context.Context, totals *queueTotals) error {
-	inspector, ok := s.driver.(core.Inspector)
-	if !ok {
-		return fmt.Errorf("the embedded %s does not report queue statistics", s.name)
-	}
-	stats, err := inspector.Inspect(ctx, s.binding)
-	if err != nil {
-		return fmt.Errorf("inspect the embedded %s: %w", s.name, err)
-	}
-	for _, n := range []*int64{stats.Ready, stats.Delayed, stats.InFlight} {
-		if n != nil {
-			totals.waiting += *n
-		}
-	}
-	if stats.Dead != nil {
-		totals.dead += *stats.Dead
-	}
-	return nil
-}
+// known returns a count, or 0 if the broker does not report it.
+func known(count *int64) int64 { return *cmp.Or(count, new(int64)) }

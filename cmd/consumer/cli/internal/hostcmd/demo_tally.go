@@ -15,10 +15,8 @@ type demoTally struct {
 	seen     map[string]bool
 	outcomes map[core.Outcome]int
 	// reasons counts the dead letters by their reason.
-	reasons  map[string]int
-	retries  int
-	deferred int
-	ended    chan struct{} // signals a final outcome; capacity 1
+	reasons map[string]int
+	ended   chan struct{} // signals an outcome; capacity 1
 }
 
 func newDemoTally() *demoTally {
@@ -35,18 +33,8 @@ func (d *demoTally) listen(e *core.Event) {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	switch e.Outcome {
-	case core.OutcomeRequeued:
-		d.retries++
-		return
-	case core.OutcomeDeferred:
-		d.deferred++
-		return
-	case core.OutcomeSuccess, core.OutcomeDiscarded, core.OutcomeDead:
-	default:
-		return
-	}
-	if e.Job != nil {
+	isFinal := e.Outcome == core.OutcomeSuccess || e.Outcome == core.OutcomeDiscarded || e.Outcome == core.OutcomeDead
+	if isFinal && e.Job != nil {
 		if d.seen[e.Job.ID] {
 			return
 		}
@@ -63,9 +51,5 @@ func (d *demoTally) listen(e *core.Event) {
 func (d *demoTally) total() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	n := 0
-	for _, count := range d.outcomes {
-		n += count
-	}
-	return n
+	return d.outcomes[core.OutcomeSuccess] + d.outcomes[core.OutcomeDiscarded] + d.outcomes[core.OutcomeDead]
 }
