@@ -3,6 +3,7 @@ package app
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -13,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/internal/base/rawjson"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // OutputFlag is the value of --output.
@@ -169,6 +171,24 @@ func Render[T any](cmd *cobra.Command, output OutputFlag, result T, printText fu
 	}
 	printText(cmd.OutOrStdout(), result)
 	return nil
+}
+
+// Report completes a command that opens the service and prints one result. It adds --output.
+// Checks that need no config belong in the command's PreRunE.
+func Report[T any](p *Program, cmd *cobra.Command, printText func(io.Writer, T), run func(context.Context, *wiring.Service) (T, error)) *cobra.Command {
+	output := AddOutputFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		service, err := p.OpenService()
+		if err != nil {
+			return err
+		}
+		result, err := run(cmd.Context(), service)
+		if err != nil {
+			return err
+		}
+		return Render(cmd, *output, result, printText)
+	}
+	return cmd
 }
 
 // Counted formats a count with its noun: "1 job", "2 jobs".

@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/breaker"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 func breakersCommand(p *app.Program) *cobra.Command {
@@ -77,31 +78,26 @@ func changeBreakerCommand(p *app.Program, action breakerAction, forUsage string,
 	app.AddProcessFlag(cmd, &change.Process, "")
 	app.DurationVar(cmd.Flags(), &change.For, "for", 0, forUsage)
 	cmd.Flags().StringVar(&change.Note, "note", "", "text for other operators")
-	output := app.AddOutputFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+	cmd.PreRunE = func(_ *cobra.Command, args []string) error {
 		if len(args) > 1 {
 			return app.UsageErrorf("breakers %s takes at most one key", cmd.Name())
 		}
 		if len(args) == 1 {
 			change.Key = &args[0]
 		}
-		service, err := p.OpenService()
-		if err != nil {
-			return err
-		}
+		return nil
+	}
+	printOne := func(w io.Writer, s breaker.Status) { printBreakers(w, []breaker.Status{s}) }
+	return app.Report(p, cmd, printOne, func(ctx context.Context, service *wiring.Service) (breaker.Status, error) {
 		if change.Process == "" {
-			return app.UnnamedProcessError(service.Config())
+			return breaker.Status{}, app.UnnamedProcessError(service.Config())
 		}
-		status, err := action(service.Breakers, cmd.Context(), change)
-		if err != nil {
-			return app.BrokerError(err)
-		}
+		status, err := action(service.Breakers, ctx, change)
 		if status.Warning != "" {
 			fmt.Fprintln(cmd.ErrOrStderr(), "warning:", app.LinesOf(status.Warning))
 		}
-		return app.Render(cmd, *output, status, func(w io.Writer, s breaker.Status) { printBreakers(w, []breaker.Status{s}) })
-	}
-	return cmd
+		return status, app.BrokerError(err)
+	})
 }
 
 func printBreakers(w io.Writer, all []breaker.Status) {

@@ -37,25 +37,16 @@ func auditCommand(p *app.Program) *cobra.Command {
 	kind := cmd.Flags().String("kind", string(audit.KindChange), "change (by operators), traffic (by applications), refused or all")
 	app.AddSearchFlag(cmd, &query.Text, "in the caller, action, target or outcome")
 	app.AddLimitFlag(cmd, &query.Limit, 50, "up to 1000")
-	output := app.AddOutputFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+	return app.Report(p, cmd, printAudit, func(ctx context.Context, service *wiring.Service) ([]audit.Entry, error) {
 		if *kind != "all" {
 			query.Kind = audit.Kind(*kind)
 		}
-		service, err := p.OpenService()
-		if err != nil {
-			return err
+		page, err := listAudit(ctx, p, service, query)
+		if err == nil && page.Error != "" {
+			err = &app.ExitError{Code: app.ExitUnreachable, Err: errors.New(page.Error)}
 		}
-		page, err := listAudit(cmd.Context(), p, service, query)
-		if err != nil {
-			return err
-		}
-		if page.Error != "" {
-			return &app.ExitError{Code: app.ExitUnreachable, Err: errors.New(page.Error)}
-		}
-		return app.Render(cmd, *output, page.Items, printAudit)
-	}
-	return cmd
+		return page.Items, err
+	})
 }
 
 // listAudit asks the host at the admin address if the entries are in its memory.

@@ -1,6 +1,7 @@
 package monitorcmd
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"math"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	"github.com/goconsumer/consumer/internal/feature/history"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 func historyCommand(p *app.Program) *cobra.Command {
@@ -28,25 +30,14 @@ The failed column counts attempts, including the last one of each dead job. JSON
 	cmd.Flags().StringVar(&query.Range, "range", "1h", "5m, 1h, 1d or 1w")
 	app.AddProcessFlag(cmd, &query.Process, app.AllByDefault)
 	app.AddTypeFilterFlag(cmd, &query.Type, "exact, because each type has its own series")
-	output := app.AddOutputFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		if err := app.RefuseEmpty(cmd, "range", "process", "type"); err != nil {
-			return err
-		}
+	cmd.PreRunE = func(*cobra.Command, []string) error { return app.RefuseEmpty(cmd, "range", "process", "type") }
+	return app.Report(p, cmd, printHistory, func(ctx context.Context, service *wiring.Service) (history.Timeline, error) {
 		if app.IsPattern(query.Type) {
 			p.Notice("history takes --type=%s literally; without --type it has a row for each type", query.Type)
 		}
-		service, err := p.OpenService()
-		if err != nil {
-			return err
-		}
-		timeline, err := service.History.Read(cmd.Context(), query)
-		if err != nil {
-			return app.StoreError(err)
-		}
-		return app.Render(cmd, *output, timeline, printHistory)
-	}
-	return cmd
+		timeline, err := service.History.Read(ctx, query)
+		return timeline, app.StoreError(err)
+	})
 }
 
 func printHistory(w io.Writer, h history.Timeline) {

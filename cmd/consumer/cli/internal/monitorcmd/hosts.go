@@ -32,20 +32,10 @@ func hostsCommand(p *app.Program) *cobra.Command {
 		Example: "  consumer hosts\n  consumer hosts -o json",
 		Args:    app.NoArgs,
 	}
-	output := app.AddOutputFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		service, err := p.OpenService()
-		if err != nil {
-			return err
-		}
-		overview, err := describeFleet(cmd.Context(), p, service)
-		if err != nil {
-			return err
-		}
-		return app.Render(cmd, *output, overview, printHosts)
-	}
 	cmd.AddCommand(hostsForgetCommand(p))
-	return cmd
+	return app.Report(p, cmd, printHosts, func(ctx context.Context, service *wiring.Service) (fleet.Overview, error) {
+		return describeFleet(ctx, p, service)
+	})
 }
 
 func hostsForgetCommand(p *app.Program) *cobra.Command {

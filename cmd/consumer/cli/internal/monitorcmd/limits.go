@@ -2,6 +2,7 @@ package monitorcmd
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"strconv"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	"github.com/goconsumer/consumer/internal/ops/limits"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 func limitsCommand(p *app.Program) *cobra.Command {
@@ -28,8 +30,7 @@ func limitsCommand(p *app.Program) *cobra.Command {
 	app.AddProcessFlag(cmd, &query.Process, app.AllByDefault)
 	addKeyFlag(cmd, &query.Key)
 	app.AddLimitFlag(cmd, &query.Idle, limits.DefaultIdle, "idle keys of each limit; "+app.ZeroMeansAll)
-	output := app.AddOutputFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+	cmd.PreRunE = func(cmd *cobra.Command, args []string) error {
 		if err := cmp.Or(app.RefuseEmpty(cmd, "process", "key"), app.CheckLimit(query.Idle)); err != nil {
 			return err
 		}
@@ -39,22 +40,18 @@ func limitsCommand(p *app.Program) *cobra.Command {
 			return app.UsageErrorf("limits takes set, reset or at most one process name: write --process=NAME")
 		}
 		query.Process = cmp.Or(query.Process, cmd.Flags().Arg(0))
-		service, err := p.OpenService()
-		if err != nil {
-			return err
-		}
-		all, err := limits.List(cmd.Context(), service, query)
-		if err != nil {
-			return app.BrokerError(err)
-		}
-		return app.Render(cmd, *output, all, func(w io.Writer, all []limits.Usage) {
-			printLimits(w, all)
-			if query.Key == "" {
-				printOmitted(w, all)
-			}
-		})
+		return nil
 	}
-	return cmd
+	printAll := func(w io.Writer, all []limits.Usage) {
+		printLimits(w, all)
+		if query.Key == "" {
+			printOmitted(w, all)
+		}
+	}
+	return app.Report(p, cmd, printAll, func(ctx context.Context, service *wiring.Service) ([]limits.Usage, error) {
+		all, err := limits.List(ctx, service, query)
+		return all, app.BrokerError(err)
+	})
 }
 
 func addKeyFlag(cmd *cobra.Command, key *string) {

@@ -53,30 +53,24 @@ func changeLimitCommand(p *app.Program, cmd *cobra.Command, change func(ctx cont
 	cmd.Args = app.NoArgs
 	app.AddProcessFlag(cmd, &query.Process, "")
 	addKeyFlag(cmd, &query.Key)
-	output := app.AddOutputFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+	cmd.PreRunE = func(*cobra.Command, []string) error {
 		if query.Key == "" {
 			return app.UsageErrorf("%s needs --key", app.CommandName(cmd))
 		}
-		service, err := p.OpenService()
-		if err != nil {
-			return err
-		}
-		if query.Process == "" {
-			return app.UnnamedProcessError(service.Config())
-		}
-		err = change(cmd.Context(), service, query.Process, query.Key)
-		if err != nil {
-			return app.BrokerError(err)
-		}
-		all, err := limits.List(cmd.Context(), service, query)
-		if errors.Is(err, errors.ErrUnsupported) { // A key is also reset after its process has lost its limits.
-			all, err = []limits.Usage{}, nil
-		}
-		if err != nil {
-			return app.BrokerError(err)
-		}
-		return app.Render(cmd, *output, all, printLimits)
+		return nil
 	}
-	return cmd
+	return app.Report(p, cmd, printLimits, func(ctx context.Context, service *wiring.Service) ([]limits.Usage, error) {
+		if query.Process == "" {
+			return nil, app.UnnamedProcessError(service.Config())
+		}
+		err := change(ctx, service, query.Process, query.Key)
+		if err != nil {
+			return nil, app.BrokerError(err)
+		}
+		all, err := limits.List(ctx, service, query)
+		if errors.Is(err, errors.ErrUnsupported) { // A key is also reset after its process has lost its limits.
+			return []limits.Usage{}, nil
+		}
+		return all, app.BrokerError(err)
+	})
 }

@@ -35,20 +35,12 @@ func notifyTestCommand(p *app.Program) *cobra.Command {
 		Example: "  consumer notify test",
 		Args:    app.NoArgs,
 	}
-	output := app.AddOutputFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		service, err := p.OpenService()
-		if err != nil {
-			return err
-		}
-		if err := webhook.PostTrial(cmd.Context(), service.Settings); err != nil {
-			return app.StoreError(err)
-		}
-		return app.Render(cmd, *output, map[string]bool{"posted": true}, func(w io.Writer, _ map[string]bool) {
-			fmt.Fprintln(w, "The webhook has accepted a test incident and its end.")
-		})
+	printSuccess := func(w io.Writer, _ map[string]bool) {
+		fmt.Fprintln(w, "The webhook has accepted a test incident and its end.")
 	}
-	return cmd
+	return app.Report(p, cmd, printSuccess, func(ctx context.Context, service *wiring.Service) (map[string]bool, error) {
+		return map[string]bool{"posted": true}, app.StoreError(webhook.PostTrial(ctx, service.Settings))
+	})
 }
 
 func notifySilenceCommand(p *app.Program) *cobra.Command {
@@ -69,19 +61,10 @@ func notifySilenceCommand(p *app.Program) *cobra.Command {
 	}
 	var length time.Duration
 	app.DurationVar(cmd.Flags(), &length, "for", time.Hour, "how long the silence lasts, up to 30 days; 0s lifts it")
-	output := app.AddOutputFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		service, err := p.OpenService()
-		if err != nil {
-			return err
-		}
-		incident, err := silence(cmd.Context(), p, service, args[0], length)
-		if err != nil {
-			return app.StoreError(err)
-		}
-		return app.Render(cmd, *output, incident, printSilence)
-	}
-	return cmd
+	return app.Report(p, cmd, printSilence, func(ctx context.Context, service *wiring.Service) (status.Incident, error) {
+		incident, err := silence(ctx, p, service, cmd.Flags().Arg(0), length)
+		return incident, app.StoreError(err)
+	})
 }
 
 // silence asks the host at the admin address if the incidents are in its memory.
