@@ -6,12 +6,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/units"
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/host"
 )
@@ -49,10 +49,7 @@ func (b *bench) listen(event *core.Event) {
 
 func (b *bench) run(ctx context.Context) error {
 	ctx, stop := context.WithCancelCause(ctx)
-	var hosting sync.WaitGroup
-	defer hosting.Wait()
-	defer stop(nil)
-	hosting.Go(func() { stop(b.host.Run(ctx)) })
+	defer wait.Start(ctx, func(ctx context.Context) { stop(b.host.Run(ctx)) })()
 	for _, phase := range []func(context.Context) error{b.measureLatency, b.measurePublishing, b.measureConsuming} {
 		if err := phase(ctx); err != nil {
 			return cmp.Or(context.Cause(ctx), err)
@@ -127,16 +124,12 @@ func (b *bench) publish(ctx context.Context, n int) error {
 
 // await polls done for as long as the worker makes progress.
 func (b *bench) await(ctx context.Context, done func() bool) error {
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
 	for start := time.Now(); !done(); {
 		if min(time.Since(start), time.Since(time.Unix(0, b.lastEnd.Load()))) > benchTimeout {
 			status := b.host.Manager().Status()[0]
 			return fmt.Errorf("no job finished within %s: %s", units.FormatDuration(benchTimeout), cmp.Or(status.Reason, "the broker delivers none"))
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, 5*time.Millisecond) {
 			return ctx.Err()
 		}
 	}

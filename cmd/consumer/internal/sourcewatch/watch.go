@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/base/wait"
 )
 
 const (
@@ -62,12 +64,7 @@ func (w *Watcher) Files() int { return len(w.last) }
 // counts once. It returns nil when ctx ends.
 func (w *Watcher) Next(ctx context.Context) []string {
 	previous, pause := w.last, interval
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(pause):
-		}
+	for wait.Sleep(ctx, pause) {
 		start := time.Now()
 		current := scan(w.roots)
 		pause = max(interval, idleFactor*time.Since(start))
@@ -80,6 +77,7 @@ func (w *Watcher) Next(ctx context.Context) []string {
 		}
 		previous = current
 	}
+	return nil
 }
 
 func differences(before, after snapshot) (paths []string) {

@@ -8,11 +8,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/wiring"
 )
@@ -80,11 +80,7 @@ func changeEach[R any](p *app.Program, cmd *cobra.Command, change func(context.C
 	}
 	results, errs := make([]R, len(named)), make([]error, len(named))
 	// The changes run concurrently, because each one waits for the hosts.
-	var changes sync.WaitGroup
-	for i, name := range named {
-		changes.Go(func() { results[i], errs[i] = change(cmd.Context(), service, name) })
-	}
-	changes.Wait()
+	wait.Each(named, func(i int, name string) { results[i], errs[i] = change(cmd.Context(), service, name) })
 	done := []R{}
 	for i, err := range errs {
 		if err == nil {

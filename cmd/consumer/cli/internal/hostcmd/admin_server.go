@@ -5,8 +5,8 @@ import (
 	"crypto/rand"
 	"errors"
 	"reflect"
-	"sync"
 
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/metrics"
 	"github.com/goconsumer/consumer/internal/ops/observe"
@@ -21,8 +21,7 @@ type adminServer struct {
 
 	config *config.Admin // nil = not listening
 	server *admin.Server
-	cancel context.CancelFunc
-	wg     sync.WaitGroup
+	stop   func()
 }
 
 // configure applies new settings. If the new address cannot be bound, it restores the old one.
@@ -56,11 +55,9 @@ func (a *adminServer) open(cfg *config.Admin) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancel(context.Background())
 	a.config = cfg
 	a.server = server
-	a.cancel = cancel
-	a.wg.Go(func() {
+	a.stop = wait.Start(context.Background(), func(ctx context.Context) {
 		if err := server.Serve(ctx); err != nil {
 			a.service.Logger().Error("admin.failed", "error", err)
 		}
@@ -109,8 +106,7 @@ func namedTokens(cfg *config.Admin) *admin.Tokens {
 // close stops the server and waits for requests in flight.
 func (a *adminServer) close() {
 	if a.config != nil {
-		a.cancel()
-		a.wg.Wait()
+		a.stop()
 		a.config = nil
 	}
 }

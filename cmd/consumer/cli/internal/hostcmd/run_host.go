@@ -5,7 +5,6 @@ import (
 	"context"
 	"os"
 	"os/signal"
-	"sync"
 	"syscall"
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
@@ -48,13 +47,9 @@ func (h *hostRunner) run(ctx context.Context, picked []*config.Process) error {
 	}
 	defer h.admin.close()
 	defer context.AfterFunc(p.Halt, running.Manager().Abort)()
-	reloading, stopReloading := context.WithCancel(context.WithoutCancel(ctx))
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	defer stopReloading()
-	wg.Go(func() { h.reloadOnSignal(reloading) })
+	defer wait.Start(context.WithoutCancel(ctx), h.reloadOnSignal)()
 	if h.watcher != nil {
-		wg.Go(func() { h.reloadOnChange(reloading) })
+		defer wait.Start(context.WithoutCancel(ctx), h.reloadOnChange)()
 	}
 	if p.Parent != nil {
 		go h.followParent(ctx, applicationEnded, stop, running.Manager().Abort)

@@ -3,11 +3,11 @@ package hostcmd
 import (
 	"cmp"
 	"context"
-	"sync"
 
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/webhook"
@@ -38,9 +38,7 @@ func serveAdmin(ctx context.Context, p *app.Program, flags config.Admin) error {
 		return err
 	}
 	defer server.close()
-	var notifier sync.WaitGroup
-	defer notifier.Wait()
-	notifier.Go(func() { webhook.Run(ctx, service, nil) })
+	defer wait.Start(ctx, func(ctx context.Context) { webhook.Run(ctx, service, nil) })()
 	for {
 		select {
 		case <-ctx.Done():

@@ -6,13 +6,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
 	"github.com/goconsumer/consumer/internal/base/rawjson"
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/ops/observe"
 )
 
@@ -23,12 +23,9 @@ const minInterval = 100 * time.Millisecond
 // watchStats implements stats --watch. An interrupt is a normal exit.
 func watchStats(p *app.Program, cmd *cobra.Command, o *observe.Observer, output app.OutputFlag, interval time.Duration) error {
 	ctx, quit := context.WithCancel(cmd.Context())
-	samples := make(chan []observe.ProcessStats)
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	// quit runs before wg.Wait, and ends the goroutine.
 	defer quit()
-	wg.Go(func() { watch(ctx, o, interval, samples) })
+	samples := make(chan []observe.ProcessStats)
+	defer wait.Start(ctx, func(ctx context.Context) { watch(ctx, o, interval, samples) })()
 
 	if output == app.OutputTable && app.IsTerminal(p.Process.Stdout) {
 		return showStats(ctx, p, quit, interval, samples)
