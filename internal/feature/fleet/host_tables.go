@@ -46,8 +46,6 @@ var (
 // tables is the store on PostgreSQL or in memory.
 type tables struct{ *state.Store }
 
-func (s tables) quiet() store { return tables{s.Quiet()} }
-
 //go:embed sql/beat.sql
 var beatOfKnownHost string
 

@@ -35,8 +35,6 @@ var (
 // scripts is the store on Redis.
 type scripts struct{ *state.Store }
 
-func (s scripts) quiet() store { return scripts{s.Quiet()} }
-
 func (s scripts) writeHeartbeat(ctx context.Context, beat heartbeat) error {
 	body, err := json.Marshal(beat)
 	if err != nil {

@@ -54,8 +54,6 @@ type store interface {
 	Responsive() error
 	Renewal(interval time.Duration, renew func(context.Context) error) *keeper.Renewal
 	TakeTurn(ctx context.Context, upkeep, owner string, length time.Duration) bool
-	// quiet returns the same store, without a log of its outages.
-	quiet() store
 }
 
 // openStore is host.Stores.FleetStore. The store is nil after an error.

@@ -35,11 +35,11 @@ func (f *Feature) ReadWorkers(ctx context.Context) (workers []Worker, seesAll bo
 	if cfg := f.StateConfig().State; cfg != nil && cfg.Transport == "" && !f.Stores.InFleet() {
 		return workers, true // no other host can use a store in this one's memory
 	}
-	store, _, err := f.openStore()
+	opened, _, err := f.Stores.FleetStore()
 	if err != nil {
 		return workers, false
 	}
-	r, err := store.quiet().readRoster(ctx)
+	r, err := storeOn(opened.Quiet()).readRoster(ctx)
 	seesAll = err == nil && !r.reconnecting() && len(r.hosts) < maxHosts
 	for _, h := range r.hosts {
 		seesAll = seesAll && (h.ID == own || h.Health == HealthLost || h.listsAllProcesses())
