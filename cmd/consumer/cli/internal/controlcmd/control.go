@@ -21,19 +21,6 @@ import (
 // ControlMargin is the time that a request to the admin API may take beyond shutdown_timeout.
 const ControlMargin = 30 * time.Second
 
-// controlCommands returns the commands that pause, resume, restart, start, stop and resize
-// running processes.
-func controlCommands(p *app.Program) []*cobra.Command {
-	return []*cobra.Command{
-		pauseCommand(p, "pause", "Stop fetching jobs and let running ones finish or yield", (*fleet.Feature).Pause),
-		pauseCommand(p, "resume", "Fetch jobs again after a pause", (*fleet.Feature).Resume),
-		concurrencyCommand(p),
-		controlCommand(p, "restart", "Restart a process gracefully"),
-		controlCommand(p, "start", "Start a stopped or failed process"),
-		controlCommand(p, "stop", "Stop a process gracefully and keep its host running"),
-	}
-}
-
 // controlResult is the output of a control command for one process.
 type controlResult struct {
 	Process string `json:"process"`
