@@ -43,10 +43,7 @@ func (s tables) read(ctx context.Context, keys []string) ([]record, error) {
 }
 
 func (s tables) write(ctx context.Context, writes []write) ([]result, error) {
-	keys := make([]row, len(writes))
-	for i, w := range writes {
-		keys[i].Key = w.key
-	}
+	keys := slicex.Map(writes, func(w write) row { return row{Key: w.key} })
 	return state.Query(ctx, s.Store, func(tx *table.Tx) []result {
 		rows.LockRows(tx, keys...)
 		return slicex.Map(writes, func(w write) result { return apply(tx, w) })
@@ -83,9 +80,5 @@ func (s tables) remove(ctx context.Context, keys []string) error {
 }
 
 func rowsOf(keys []string) []row {
-	all := make([]row, len(keys))
-	for i, key := range keys {
-		all[i].Key = key
-	}
-	return all
+	return slicex.Map(keys, func(key string) row { return row{Key: key} })
 }
