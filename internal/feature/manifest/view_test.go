@@ -21,14 +21,21 @@ import (
 	"github.com/goconsumer/consumer/tracking"
 )
 
-// readAfter stores the manifests in order, with a pause between them, and returns their view.
-func readAfter(t *testing.T, pause time.Duration, manifests ...any) (view *View) {
+// reading is a View, and the schedules that a program with its config finds.
+type reading struct {
+	*View
+	schedules []schedule.Schedule
+}
+
+// readAfter stores the manifests in order, with a pause between them, and reads them.
+func readAfter(t *testing.T, pause time.Duration, manifests ...any) (read reading) {
 	synctest.Test(t, func(t *testing.T) {
-		s, err := host.Open(StoreConfig("memory://"), host.Options{
+		options := host.Options{
 			StateBackend: state.NewMemoryBackend(),
 			Drivers:      map[string]core.Driver{storeTransport: drivertest.NewMemory(drivertest.Shape{}).Open()},
 			Logger:       slog.New(slog.DiscardHandler),
-		})
+		}
+		s, err := host.Open(StoreConfig("memory://"), options)
 		testenv.Must(t, err)
 		defer s.Close()
 		store, err := s.Stores.State()
@@ -37,10 +44,18 @@ func readAfter(t *testing.T, pause time.Duration, manifests ...any) (view *View)
 			time.Sleep(pause)
 			testenv.Must(t, store.WriteReport(t.Context(), topic, strings.Repeat("w", i+1), lifetime, m))
 		}
-		view, err = New(Deps{Settings: s.Settings, Connections: s.Connections, Stores: s.Stores, Queues: s.Queues}).Read(t.Context())
+		featureOf := func(s *host.Roles) *Feature {
+			return New(Deps{Settings: s.Settings, Connections: s.Connections, Stores: s.Stores, Queues: s.Queues})
+		}
+		read.View, err = featureOf(s).Read(t.Context())
+		testenv.Must(t, err)
+		command, err := host.Open(read.Config, options)
+		testenv.Must(t, err)
+		defer command.Close()
+		read.schedules, err = featureOf(command).Schedules(t.Context())
 		testenv.Must(t, err)
 	})
-	return view
+	return read
 }
 
 func workerOf(program, queueName string, concurrency int, options *tracking.Options) manifest {
@@ -53,8 +68,9 @@ func workerOf(program, queueName string, concurrency int, options *tracking.Opti
 }
 
 func TestTheNewestSettingsOfAQueueApply(t *testing.T) {
-	cfg := readAfter(t, time.Second, workerOf("shop", "orders", 1, nil), workerOf("shop", "orders", 2, nil)).Config
-	if len(cfg.Processes) != 1 || cfg.Processes[0].Concurrency != 2 || len(cfg.Schedules) != 1 || cfg.Tracking != nil {
+	read := readAfter(t, time.Second, workerOf("shop", "orders", 1, nil), workerOf("shop", "orders", 2, nil))
+	cfg := read.Config
+	if len(cfg.Processes) != 1 || cfg.Processes[0].Concurrency != 2 || len(read.schedules) != 1 || cfg.Tracking != nil {
 		t.Errorf("got %+v", cfg)
 	}
 }
@@ -69,8 +85,9 @@ func TestAProgramThatRunsOnWithoutAQueueHasDroppedItsSchedules(t *testing.T) {
 		{"shop", 3 * writeInterval, 1},
 		{"mailer", time.Hour, 2},
 	} {
-		cfg := readAfter(t, c.pause, workerOf("shop", "archive", 1, nil), workerOf(c.newer, "mails", 1, nil)).Config
-		if len(cfg.Schedules) != c.schedules || len(cfg.Processes) != 2 || cfg.Processes[0].Name != "archive" {
+		read := readAfter(t, c.pause, workerOf("shop", "archive", 1, nil), workerOf(c.newer, "mails", 1, nil))
+		cfg := read.Config
+		if len(read.schedules) != c.schedules || len(cfg.Processes) != 2 || cfg.Processes[0].Name != "archive" {
 			t.Errorf("%s after %s: got %+v", c.newer, c.pause, cfg)
 		}
 	}
@@ -109,7 +126,7 @@ func TestTheFirstStoredFormOpensWhole(t *testing.T) {
 	if !isOrdered || orders.IdempotencyTTL != time.Second || orders.RateLimit.Limit != 5 || orders.BacklogWarning != time.Minute {
 		t.Errorf("orders is %+v", orders)
 	}
-	if !cfg.Tracking.OmitPayloads || cfg.Schedules[0].Timezone != "Europe/Berlin" || len(cfg.Transports) != 2 {
+	if !cfg.Tracking.OmitPayloads || view.schedules[0].Timezone != "Europe/Berlin" || len(cfg.Transports) != 2 {
 		t.Errorf("the config is %+v", cfg)
 	}
 	for name, want := range map[string][]Part{"orders": {DeadLetters, Outbox}, "events": {Broker, Outbox}, "feeds": {Broker, Outbox}} {

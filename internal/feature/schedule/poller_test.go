@@ -34,7 +34,7 @@ func onSite(t *testing.T, test func(*testing.T, *site)) {
 	sim.RunOnEitherStore(t, func(t *testing.T, w *sim.World) {
 		s := &site{World: w, beforeSend: func(context.Context, string) error { return nil }}
 		w.AddBroker("broker", drivertest.Shape{})
-		w.Features = []sim.Feature{s.record, sim.With(New, fleet.New)}
+		w.Features = []sim.Feature{s.record, sim.With(New, fleet.New, func(struct{}) noManifests { return noManifests{} })}
 		test(t, s)
 	})
 }
@@ -326,3 +326,8 @@ func TestMemoryStoreIsNotPolledAndSeesChangesAtOnce(t *testing.T) {
 		s.expect(3*time.Minute, "s_010130@010130 s_010300@010300")
 	})
 }
+
+// noManifests stands for a store without workers that have schedules in their code.
+type noManifests struct{}
+
+func (noManifests) Schedules(context.Context) ([]schedule.Schedule, error) { return nil, nil }

@@ -10,6 +10,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/feature/addresses"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
+	"github.com/goconsumer/consumer/internal/feature/inserts"
 	"github.com/goconsumer/consumer/internal/feature/reconcile"
 	"github.com/goconsumer/consumer/internal/feature/tracing"
 	trackingfeature "github.com/goconsumer/consumer/internal/feature/tracking"
@@ -119,7 +120,7 @@ func TestOtherJobsNeedNoStateStore(t *testing.T) {
 
 func TestTrackingAndWorkflowsLearnOfEachOthersCancellations(t *testing.T) {
 	withRig(t, func(t *testing.T, r *rig) {
-		r.Config, r.Features = rigConfig+"tracking: {store: memory}", []sim.Feature{sim.With(trackingfeature.New, fleet.New, addresses.New, reconcile.New), sim.With(New, fleet.New, addresses.New, reconcile.New, tracing.New)}
+		r.Config, r.Features = rigConfig+"tracking: {store: memory}", []sim.Feature{sim.With(trackingfeature.New, fleet.New, addresses.New, reconcile.New), sim.With(New, inserts.New, fleet.New, addresses.New, reconcile.New, tracing.New)}
 		r.connect(host.RoleClient)
 		r.submit("job", newStep("a"))
 		testenv.Must(t, r.w.Tracker.Actions.Cancel(r.ctx, r.step("job", "a").JobID))

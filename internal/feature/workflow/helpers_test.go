@@ -7,6 +7,7 @@ import (
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/feature/addresses"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
+	"github.com/goconsumer/consumer/internal/feature/inserts"
 	"github.com/goconsumer/consumer/internal/feature/reconcile"
 	"github.com/goconsumer/consumer/internal/feature/tracing"
 	"github.com/goconsumer/consumer/internal/state"
@@ -23,7 +24,7 @@ processes:
 // open returns the workflows of a client with the process p, and its broker.
 func open(t testing.TB, backend state.Backend) (*Workflows, *drivertest.Memory) {
 	world := sim.New(t)
-	world.Config, world.Features = baseConfig, []sim.Feature{sim.With(New, fleet.New, addresses.New, reconcile.New, tracing.New)}
+	world.Config, world.Features = baseConfig, []sim.Feature{sim.With(New, inserts.New, fleet.New, addresses.New, reconcile.New, tracing.New)}
 	broker := world.AddBroker("broker", drivertest.Republishing())
 	service := world.OpenForTest(sim.Program{State: backend})
 	w, err := sim.Part[*Workflows](service).Ready()

@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/feature/addresses"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
+	"github.com/goconsumer/consumer/internal/feature/inserts"
 	"github.com/goconsumer/consumer/internal/feature/reconcile"
 	"github.com/goconsumer/consumer/internal/feature/tracing"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
@@ -41,7 +42,7 @@ func withRig(t *testing.T, test func(*testing.T, *rig)) {
 	t.Parallel()
 	sim.RunOnEitherStore(t, func(t *testing.T, world *sim.World) {
 		sim.SkipToPresent()
-		world.Config, world.Features = rigConfig, []sim.Feature{sim.With(New, fleet.New, addresses.New, reconcile.New, tracing.New)}
+		world.Config, world.Features = rigConfig, []sim.Feature{sim.With(New, inserts.New, fleet.New, addresses.New, reconcile.New, tracing.New)}
 		r := &rig{World: world, broker: world.AddBroker("broker", drivertest.Republishing()), ctx: t.Context()}
 		r.connect(host.RoleClient)
 		test(t, r)
