@@ -25,7 +25,7 @@ func parseCron(text string) (*cron.SpecSchedule, error) {
 	}
 	parsed, err := parseFields(fields)
 	if err != nil {
-		return nil, err
+		return nil, explainFields(fields)
 	}
 	spec, ok := parsed.(*cron.SpecSchedule)
 	if !ok {
@@ -66,9 +66,34 @@ func fromAWS(text string) (spelling string, ok bool) {
 
 // fieldRanges describes the six fields, starting with the second.
 var fieldRanges = []struct {
-	first string
-	size  int
-}{{"0", 60}, {"0", 60}, {"0", 24}, {"1", 31}, {"1", 12}, {"0", 7}}
+	name, values string
+	first        string
+	size         int
+}{
+	{"second", "0 to 59", "0", 60},
+	{"minute", "0 to 59", "0", 60},
+	{"hour", "0 to 23", "0", 24},
+	{"day of the month", "1 to 31", "1", 31},
+	{"month", "1 to 12 or JAN to DEC", "1", 12},
+	{"day of the week", "0 to 7 or SUN to SAT", "0", 7},
+}
+
+// explainFields replaces the parser's error, which names no field.
+func explainFields(fields []string) error {
+	if len(fields) == len(fieldRanges) {
+		for i, field := range fieldRanges {
+			if validTerm(i, fields[i]) {
+				continue
+			}
+			hint := field.values
+			if strings.Contains(fields[i], "/") {
+				hint += ", with a positive step"
+			}
+			return fmt.Errorf("the %s cannot be %q: use %s", field.name, fields[i], hint)
+		}
+	}
+	return errors.New("write five fields (minute, hour, day of the month, month, day of the week), six with leading seconds, or a shortcut such as @daily")
+}
 
 var steppedRange = regexp.MustCompile(`^(\*|\d+|[A-Za-z]{3})(-\w+)?/([1-9]\d{0,8})$`)
 

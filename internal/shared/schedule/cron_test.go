@@ -43,7 +43,24 @@ func TestEquivalentExpressionsHaveTheSameTicks(t *testing.T) {
 }
 
 func TestInvalidStepsAreRefused(t *testing.T) {
-	for text, want := range map[string]string{"*/90 * * * *": "with every", "*/0 * * * *": "positive", "0-99/60 * * * *": "maximum"} {
+	for text, want := range map[string]string{"*/90 * * * *": "with every", "*/0 * * * *": "positive", "0-99/60 * * * *": "0 to 59"} {
+		if _, err := parseCron(text); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", text, err, want)
+		}
+	}
+}
+
+func TestAnErrorNamesItsField(t *testing.T) {
+	for text, want := range map[string]string{
+		"0 9 * * Monday": `the day of the week cannot be "Monday": use 0 to 7 or SUN to SAT`,
+		"61 * * * *":     `the minute cannot be "61": use 0 to 59`,
+		"61 * * * * *":   `the second cannot be "61"`,
+		"0 1,24 * * *":   `the hour cannot be "1,24"`,
+		"0 0 0 * *":      `the day of the month cannot be "0"`,
+		"0 0 1 July *":   `the month cannot be "July"`,
+		"* * *":          "write five fields",
+		"@often":         "such as @daily",
+	} {
 		if _, err := parseCron(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", text, err, want)
 		}
