@@ -277,3 +277,19 @@ func TestAnIncidentCountsTheDeadJobsOfAllItsTypes(t *testing.T) {
 		s.contains(summary.Incidents[0].Message, "; 3 jobs died in all")
 	})
 }
+
+func TestAnIncidentShowsAllItsProcesses(t *testing.T) {
+	deaths := func(process string, jobs int64) Problem {
+		return Problem{
+			Kind: "jobs_dead", Subject: process, Processes: []string{process}, Type: "send", deadJobs: jobs,
+			Message: "jobs died in " + process, Page: page("failures", "process", process),
+		}
+	}
+	both := NewIncident([]Problem{deaths("orders", 30), deaths("mail", 2)})
+	if both.Page != "#/failures" || both.Message != `jobs died in orders; also "send" in mail; 32 jobs died in all` {
+		t.Errorf("got %q with the page %s", both.Message, both.Page)
+	}
+	if one := NewIncident([]Problem{deaths("orders", 30)}); one.Page != "#/failures?process=orders" {
+		t.Errorf("one process has the page %s", one.Page)
+	}
+}

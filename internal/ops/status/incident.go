@@ -90,6 +90,9 @@ func NewIncident(problems []Problem) Incident {
 	if !concernsAll {
 		incident.Processes = distinct(processes)
 	}
+	if list, query, _ := strings.Cut(incident.Page, "?"); strings.HasPrefix(query, "process=") && len(incident.Processes) > 1 {
+		incident.Page = list
+	}
 	others := names[1:]
 	if len(others) == 0 {
 		return incident

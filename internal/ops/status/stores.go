@@ -81,12 +81,33 @@ func probeState(ctx context.Context, stores *host.Stores) storeHealth {
 	return health
 }
 
+// StoppedWithTracking says whether "all", "some" or "none" of the enabled processes stop while the tracking store is down.
+// They do if the config has them wait for it, or if its server is their broker too.
+func StoppedWithTracking(cfg *config.Config) string {
+	if cfg.Tracking == nil {
+		return "none"
+	}
+	var someStop, someRun bool
+	for _, p := range cfg.Processes {
+		stops := cfg.Tracking.OnOutage != tracking.OutageRun || serverOf(cfg, p.Transport) == serverOf(cfg, cfg.Tracking.Transport)
+		someStop = someStop || (p.Enabled && stops)
+		someRun = someRun || (p.Enabled && !stops)
+	}
+	switch {
+	case someStop && someRun:
+		return "some"
+	case someStop:
+		return "all"
+	}
+	return "none"
+}
+
 func probeTracking(ctx context.Context, s *wiring.Service) storeHealth {
 	if s.StartupConfig().Tracking == nil {
 		return storeHealth{}
 	}
 	health := storeHealth{subject: "tracking", title: "the tracking store", effect: "jobs wait"}
-	if s.StartupConfig().Tracking.Options.OnOutage == tracking.OutageRun {
+	if StoppedWithTracking(s.StartupConfig()) != "all" {
 		health.effect = "job records are missing or out of date"
 	}
 	health.transport = s.StartupConfig().Tracking.Transport
