@@ -42,8 +42,9 @@ type PurgeOptions struct {
 
 // EditOptions configures [Client.EditDeadLetter].
 type EditOptions struct {
-	At time.Time // the entry's Record.At, if several have the id; default: the oldest
-	To string    // the queue that gets the job; default: its own
+	At  time.Time // the entry's Record.At, if several have the id; default: the oldest
+	Ref string    // the entry's Ref, which also tells apart those of one second
+	To  string    // the queue that gets the job; default: its own
 	// DropCheckpoint makes the job start from the beginning.
 	DropCheckpoint bool
 }
@@ -109,7 +110,7 @@ func (c *Client) PurgeDeadLetters(ctx context.Context, queue string, filter dead
 //
 // Like any replay, it skips the middleware of [Client.Use], so pass the payload as it is to be stored.
 func (c *Client) EditDeadLetter(ctx context.Context, queue, id string, payload any, options EditOptions) error {
-	edit := manage.DeadEdit{ID: id, At: options.At, To: options.To, DropCheckpoint: options.DropCheckpoint}
+	edit := manage.DeadEdit{ID: id, At: options.At, Ref: options.Ref, To: options.To, DropCheckpoint: options.DropCheckpoint}
 	switch payload := payload.(type) {
 	case nil:
 		return host.Errorf(ErrInvalid, "the payload is nil")

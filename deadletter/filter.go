@@ -1,6 +1,8 @@
 package deadletter
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"fmt"
 	"slices"
 	"strings"
@@ -24,6 +26,8 @@ type Filter struct {
 
 	// Without is a comma-separated list of processes whose entries are excluded.
 	Without string
+	// Refs is a comma-separated list of the entries to select; see [Entry.Ref].
+	Refs string
 	// Where is an additional custom condition.
 	Where interface{ Match(*Entry) bool }
 
@@ -55,6 +59,19 @@ func (e *Entry) CauseID() string {
 	return errtext.CauseID(e.Record.Job.Type, e.Record.Error)
 }
 
+// Ref tells apart the entries that have one id. Two entries have the same only if their jobs and
+// failures are equal, down to the second.
+func (e *Entry) Ref() string {
+	r := &e.Record
+	// The stored bytes would not do, because they can have headers that a broker changes with each read.
+	sum := sha256.New()
+	fmt.Fprintf(sum, "%q %d %q %q %q %q", e.ID, r.At.Unix(), r.Process, r.Reason, r.Error, r.Raw)
+	if r.Job != nil {
+		fmt.Fprintf(sum, " %q %d %s %s", r.Job.Type, r.Job.Attempt, r.Job.Meta.JSON(), r.Job.Payload)
+	}
+	return hex.EncodeToString(sum.Sum(nil)[:8])
+}
+
 // IsEmpty reports whether f has neither a condition nor a limit.
 func (f Filter) IsEmpty() bool { return f == Filter{IgnoreCase: f.IgnoreCase} }
 
@@ -73,7 +90,7 @@ func (f Filter) Match(e *Entry) bool {
 		return false
 	}
 	// These checks come last, because they cost most.
-	return f.hasFields(r.Job) && f.hasText(e) && (f.Cause == "" || f.Cause == e.CauseID())
+	return f.hasFields(r.Job) && f.hasText(e) && f.hasRef(e) && (f.Cause == "" || f.Cause == e.CauseID())
 }
 
 // Check returns the syntax error in f.Fields, or nil. A filter with such an error matches nothing.
@@ -96,6 +113,10 @@ func (f Filter) hasFields(job *core.Job) bool {
 		return false
 	}
 	return !slices.ContainsFunc(conditions, func(c jobmatch.Condition) bool { return !c.Holds(job.Payload, job.Meta.JSON()) })
+}
+
+func (f Filter) hasRef(e *Entry) bool {
+	return f.Refs == "" || strings.Contains(","+f.Refs+",", ","+e.Ref()+",")
 }
 
 func (f Filter) hasText(e *Entry) bool {

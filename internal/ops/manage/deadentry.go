@@ -9,6 +9,7 @@ import (
 // DeadEntry summarises a dead letter for a listing.
 type DeadEntry struct {
 	ID         string `json:"id"`
+	Ref        string `json:"ref"` // tells apart the dead letters that have one id
 	Type       string `json:"type"`
 	Reason     string `json:"reason"`
 	Error      string `json:"error"`
@@ -25,7 +26,7 @@ type DeadEntry struct {
 func (d *DeadLetters) Entry(e *deadletter.Entry) DeadEntry {
 	r := &e.Record
 	entry := DeadEntry{
-		ID: e.ID, Reason: r.Reason, Error: r.Error, At: max(r.At.Unix(), 0),
+		ID: e.ID, Ref: e.Ref(), Reason: r.Reason, Error: r.Error, At: max(r.At.Unix(), 0),
 		Queue: r.Queue, Process: r.Process, Transport: r.Transport,
 	}
 	if r.Job != nil {

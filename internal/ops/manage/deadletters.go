@@ -96,11 +96,23 @@ func (d *DeadLetters) Replay(ctx context.Context, to string, filter deadletter.F
 	return report, err
 }
 
+// OneDeadLetter returns the filter for the dead letters with an id. Unless they are zero, the time of the failure and the ref
+// choose among those.
+func OneDeadLetter(id string, at time.Time, ref string) deadletter.Filter {
+	filter := deadletter.Filter{ID: id, Refs: ref}
+	if !at.IsZero() {
+		filter.Since = at.Truncate(time.Second)
+		filter.Until = filter.Since.Add(time.Second)
+	}
+	return filter
+}
+
 // DeadEdit names one dead letter and its new payload.
 type DeadEdit struct {
-	ID string
-	// At is the time at which the job failed. Zero selects the oldest dead letter with the id.
+	// These are the arguments of OneDeadLetter. The oldest match is edited.
+	ID, Ref string
 	At      time.Time
+
 	Payload []byte
 	To      string // the process that gets the job; "" = its own
 	// DropCheckpoint makes the job start from the beginning.
@@ -115,11 +127,7 @@ func (d *DeadLetters) ReplayEdited(ctx context.Context, edit DeadEdit) error {
 	if err := deadops.CheckPayload(edit.Payload); err != nil {
 		return host.Errorf(host.ErrInvalid, "%w", err)
 	}
-	filter := deadletter.Filter{ID: edit.ID}
-	if !edit.At.IsZero() {
-		filter.Since = edit.At.Truncate(time.Second)
-		filter.Until = filter.Since.Add(time.Second)
-	}
+	filter := OneDeadLetter(edit.ID, edit.At, edit.Ref)
 	opts := deadops.ReplayOptions{DropCheckpoint: edit.DropCheckpoint}
 	target, err := d.openTarget(ctx, edit.To)
 	if err != nil {
@@ -132,6 +140,8 @@ func (d *DeadLetters) ReplayEdited(ctx context.Context, edit DeadEdit) error {
 	report, err := target.replay(ctx, d.Own(filter), edit.Payload, opts)
 	finished(report.Replayed, 0, err)
 	switch {
+	case errors.Is(err, deadletter.ErrNotFound) && edit.Ref != "":
+		return host.Errorf(err, "process %s has no dead letter %q with the ref %q: it may have been replayed or purged", d.Process.Name, edit.ID, edit.Ref)
 	case errors.Is(err, deadletter.ErrNotFound) && !edit.At.IsZero():
 		return host.Errorf(err, "process %s has no dead letter %q that failed at %s", d.Process.Name, edit.ID, edit.At.UTC().Format(time.RFC3339))
 	case errors.Is(err, deadletter.ErrNotFound):

@@ -34,7 +34,8 @@ func (d *DeadLetters) awaitNamed(ctx context.Context, filter deadletter.Filter) 
 		ids = []string{filter.ID}
 	}
 	tracker := d.service.Tracker
-	if len(ids) == 0 || tracker == nil || !tracker.Healthy() {
+	// A ref comes from a letter that has been stored.
+	if len(ids) == 0 || filter.Refs != "" || tracker == nil || !tracker.Healthy() {
 		return nil
 	}
 	lookup, cancel := context.WithTimeout(ctx, ops.CountTimeout)

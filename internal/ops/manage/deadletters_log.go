@@ -52,6 +52,7 @@ func deadFilterAttrs(f deadletter.Filter) []slog.Attr {
 	add(f.Text != "", "text", f.Text)
 	add(f.ID != "", "id", f.ID)
 	add(isIDs, "ids", strings.Join(ids, ","))
+	add(f.Refs != "", "refs", f.Refs)
 	add(f.Where != nil && !isIDs, "custom", true)
 	add(!f.Since.IsZero(), "since", f.Since.UTC().Format(time.RFC3339))
 	add(!f.Until.IsZero(), "until", f.Until.UTC().Format(time.RFC3339))

@@ -13,7 +13,7 @@ import (
 )
 
 func dlqEditCommand(p *app.Program) *cobra.Command {
-	var name, payload, to string
+	var name, payload, ref, to string
 	var at app.TimeValue
 	var dropCheckpoint bool
 	cmd := &cobra.Command{
@@ -36,12 +36,13 @@ The dead letter is removed only after the broker has confirmed the job.`,
 	app.AddDropCheckpointFlag(cmd, &dropCheckpoint)
 	output := app.AddOutputFlag(cmd)
 	f.Var(&at, "at", "the time in dlq ls, if several dead letters have the id (default: the oldest)")
+	f.StringVar(&ref, "ref", "", refUsage)
 	f.StringVar(&to, "to", "", "the process that gets the job (default: the one it comes from)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if payload == "" {
 			return app.UsageErrorf(`--payload is missing: write --payload='{"id":7}' or --payload=@FILE`)
 		}
-		edit := manage.DeadEdit{ID: args[0], At: at.At, DropCheckpoint: dropCheckpoint}
+		edit := manage.DeadEdit{ID: args[0], At: at.At, Ref: ref, DropCheckpoint: dropCheckpoint}
 		service, process, err := p.OpenProcess(name)
 		if err != nil {
 			return err

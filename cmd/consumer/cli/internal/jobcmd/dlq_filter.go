@@ -11,6 +11,8 @@ import (
 	"github.com/goconsumer/consumer/internal/ops/manage"
 )
 
+const refUsage = "only the dead letter with this ref, from dlq ls --output=json"
+
 // dlqFilter holds the filter flags that the dlq subcommands share.
 type dlqFilter struct {
 	app.ContentFilter
@@ -19,6 +21,7 @@ type dlqFilter struct {
 	errorText  string
 	id         string
 	ids        []string
+	ref        string
 	cause      string
 	limit      int
 	ignoreCase bool
@@ -34,6 +37,7 @@ func (f *dlqFilter) register(cmd *cobra.Command, processNote string) {
 	flags.StringVar(&f.errorText, "error", "", "only dead letters whose error contains this text")
 	flags.StringVar(&f.id, "id", "", "only the job with this id")
 	flags.StringSliceVar(&f.ids, "ids", nil, "only the jobs with these comma-separated ids")
+	flags.StringVar(&f.ref, "ref", "", refUsage)
 	flags.BoolVar(&f.ignoreCase, "ignore-case", false, "ignore case in --type and --error")
 }
 
@@ -68,11 +72,14 @@ func (f *dlqFilter) filter(cmd *cobra.Command) (deadletter.Filter, error) {
 	}
 	filter := deadletter.Filter{
 		Type: f.JobType, Text: f.Search, Fields: where, Since: f.Since.At, Until: f.Until.At,
-		Reason: f.reason, Error: f.errorText, ID: f.id, Cause: f.cause, Limit: f.limit, IgnoreCase: f.ignoreCase,
+		Reason: f.reason, Error: f.errorText, ID: f.id, Refs: f.ref, Cause: f.cause, Limit: f.limit, IgnoreCase: f.ignoreCase,
 	}
 	// A shell variable that is not set must not select everything.
 	if len(f.ids) == 0 && cmd.Flags().Changed("ids") {
 		return filter, app.UsageErrorf("--ids is empty")
+	}
+	if f.ref == "" && cmd.Flags().Changed("ref") {
+		return filter, app.UsageErrorf("--ref is empty")
 	}
 	if f.cause == "" && cmd.Flags().Changed("cause") {
 		return filter, app.UsageErrorf("--cause is empty: see consumer failures")
