@@ -18,10 +18,11 @@ const (
 // vertex is a step while a graph is built. Its position in a slice is its index.
 type vertex struct {
 	model.Plan
-	state model.StepState
-	needs model.IndexRanges
-	shape int
-	node  int // 0 if it is omitted
+	state     model.StepState
+	isHandled bool
+	needs     model.IndexRanges
+	shape     int
+	node      int // 0 if it is omitted
 }
 
 // Graph reads every step of a workflow, and folds those of the same shape.
@@ -33,7 +34,7 @@ func (r *Reader) Graph(ctx context.Context, id string) (model.Graph, error) {
 	vertices := make([]vertex, 1, h.Counts.Total+1)
 	err = r.scan(ctx, h.Run, allIndexes(h), model.StepParts{Needs: true}, func(s model.StoredStep) bool {
 		p := model.Plan{When: s.When, Process: s.Process, Name: s.Name, Parent: s.ParentIndex, JobType: s.Type}
-		vertices = append(vertices, vertex{Plan: p, state: s.State, needs: s.NeedIndexes})
+		vertices = append(vertices, vertex{Plan: p, state: s.State, isHandled: s.Handled, needs: s.NeedIndexes})
 		return true
 	})
 	if err != nil {
@@ -78,6 +79,9 @@ func fold(vertices []vertex) model.Graph {
 			continue
 		}
 		model.AddCount(&g.Nodes[v.node-1].Counts, v.state, 1)
+		if v.isHandled && v.state == model.StepFailed {
+			g.Nodes[v.node-1].Handled++
+		}
 		if sizes[v.shape] > foldAbove {
 			folded[v.shape] = v.node
 		}

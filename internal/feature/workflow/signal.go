@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/feature/audit"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -102,6 +103,7 @@ func (w *Workflows) Signal(ctx context.Context, id, name string, s Signal) (Rece
 	if why != "" && why != model.RefusedRepeated {
 		return Receipt{}, signalError(id, name, model.EndedBy(why), after.StepStatus)
 	}
+	audit.From(ctx).Describe("decision", s.decision())
 	receipt := Receipt{State: after.State, Repeated: why == model.RefusedRepeated}
 	var late *SignalError
 	if readErr == nil && s.Reject == "" {
@@ -153,10 +155,20 @@ func (s Signal) check() error {
 	switch {
 	case s.Reject != "" && len(s.Result) > 0:
 		return invalid("a signal has a result or a rejection, not both")
+	case s.Reject != "" && strings.TrimSpace(s.Reject) == "":
+		return invalid("the reason of a rejection has only spaces")
 	case len(s.Reject) > maxErrorBytes || !utf8.ValidString(s.Reject):
 		return invalid("the reason of a rejection must have at most %d bytes of UTF-8", maxErrorBytes)
 	}
 	return checkResult(s.Result)
+}
+
+// decision is the word for s in the audit trail.
+func (s Signal) decision() string {
+	if s.Reject != "" {
+		return "rejected"
+	}
+	return "approved"
 }
 
 func (s Signal) outcome() model.StepState {

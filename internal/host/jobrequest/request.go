@@ -44,6 +44,8 @@ func (r Request) Job() (*core.Job, error) {
 		return nil, fmt.Errorf("a delay of %d ms is not between 0 and 100 years", r.DelayMS)
 	case r.MaxAttempts < 0 || r.MaxAttempts > math.MaxInt32:
 		return nil, fmt.Errorf("%d attempts is not between 0 and %d", r.MaxAttempts, math.MaxInt32)
+	case r.Type != "" && strings.TrimSpace(r.Type) == "":
+		return nil, errors.New("the type has only spaces")
 	case !utf8.Valid(r.Payload):
 		return nil, errors.New("the payload is not valid UTF-8")
 	}

@@ -174,6 +174,7 @@ type Node struct {
 	Type    string `json:"type"`
 	When    When   `json:"when" enum:"succeeded,always,failed,fallback,any,first"`
 	Counts  Counts `json:"counts"`
+	Handled int    `json:"handled,omitempty" doc:"How many of its failed steps are handled."`
 	Signal  bool   `json:"signal,omitempty" doc:"Its steps wait for signals."`
 }
 
