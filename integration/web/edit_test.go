@@ -28,3 +28,18 @@ func TestHeldJobIsEditedInItsPlace(t *testing.T) {
 		s.Expect("GET /api/v1/jobs/first", "", `{"state":"complete","result":"fixed","payload":{"say":"fixed"}}`)
 	})
 }
+
+func TestARefSelectsOneLetterOfAnID(t *testing.T) {
+	t.Parallel()
+	s := webtest.NewSite(t)
+	for i, say := range []string{"a", "b", "c"} {
+		s.Run("j", "mail", webtest.Script{Say: say, Fail: "no"}, "dead")
+		s.Await(webtest.DeadPath, `{"items":[{}`+strings.Repeat(",{}", i)+`]}`)
+	}
+	var letters []struct{ Ref string }
+	s.CLI().Decode(&letters, "dlq", "ls")
+	s.CLI().Command("dlq", "edit", "j", "--process=play", "--ref="+letters[2].Ref, `--payload={"say":"edited"}`)
+	s.CLI().Command("dlq", "purge", "--process=play", "--ref="+letters[1].Ref, "--yes")
+	s.Expect("GET "+webtest.DeadPath, "", `{"items":[{"ref":"`+letters[0].Ref+`"}]}`)
+	s.Call("POST "+webtest.DeadPath+"/j/replay", `{"ref":"`+letters[2].Ref+`","payload":{}}`, 404)
+}

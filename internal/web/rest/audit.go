@@ -6,9 +6,9 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"net/http"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -159,8 +159,23 @@ func (o *observedResponse) err() error {
 	switch {
 	case o.status < http.StatusBadRequest:
 		return nil
-	case o.status == http.StatusBadRequest, o.status == http.StatusUnprocessableEntity: // their details can quote a payload
-		return fmt.Errorf("%d %s", o.status, http.StatusText(o.status))
+	case o.status == http.StatusBadRequest, o.status == http.StatusUnprocessableEntity:
+		return errors.New(withoutUserData(o.detail()))
 	}
 	return errors.New(o.detail())
+}
+
+var (
+	namesUserData = regexp.MustCompile(`(?i)\b(payload|meta|result|data|where|reject)\b`)
+	quotation     = regexp.MustCompile(`"(?:[^"\\]|\\.)*(?:"|$)|'(?:[^'\\]|\\.+?)'`)
+)
+
+// withoutUserData returns what the trail may keep of the reason for which a request is invalid. A reason can quote any part
+// of the request. One that is about users' data may do so without quotation marks, so only its subject is kept.
+func withoutUserData(reason string) string {
+	reason = quotation.ReplaceAllString(reason, "…")
+	if subject := namesUserData.FindString(reason); subject != "" {
+		return strings.ToLower(subject) + " is invalid"
+	}
+	return reason
 }

@@ -2,7 +2,9 @@ package rest
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -44,7 +46,19 @@ func unmarshalBody(data []byte, into any) error {
 	if n.copied > 0 {
 		data = slices.Concat(n.out, data[n.copied:])
 	}
-	return json.Unmarshal(data, into)
+	return explainType(json.Unmarshal(data, into))
+}
+
+// explainType replaces an error that names Go's types.
+func explainType(err error) error {
+	wrong, ok := errors.AsType[*json.UnmarshalTypeError](err)
+	switch {
+	case !ok:
+		return err
+	case strings.HasPrefix(wrong.Value, "number "): // The value follows only if the member takes other numbers.
+		return fmt.Errorf("%s is out of range, or is not a whole number", cmp.Or(wrong.Field, "a number"))
+	}
+	return fmt.Errorf("%s cannot be a JSON %s", cmp.Or(wrong.Field, "the body"), wrong.Value)
 }
 
 // normalizer replaces single values in a valid JSON text.

@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/describe"
 	"github.com/goconsumer/consumer/internal/ops/manage"
+	"github.com/goconsumer/consumer/internal/ops/status"
 	"github.com/goconsumer/consumer/internal/shared/access"
 )
 
@@ -18,6 +19,8 @@ type info struct {
 	ReadOnly     bool `json:"read_only"`
 	Tracking     bool `json:"tracking" doc:"Whether job tracking is configured."`
 	TrackingDown bool `json:"tracking_down" doc:"Whether this server's latest update of the tracking store failed."`
+
+	TrackingOutage string `json:"tracking_outage,omitempty" enum:"all,some,none" doc:"While tracking_down is set: the processes whose jobs stop with that store."`
 
 	Fleet       string `json:"fleet" enum:"all_hosts,host,off" doc:"What the fleet routes cover: all hosts that share the state store, only this host, or nothing."`
 	FleetReason string `json:"fleet_reason,omitempty" doc:"Why fleet is off."`
@@ -55,6 +58,9 @@ func addConfig(a *API) {
 func (a *API) info(ctx context.Context, _ *none) (info, error) {
 	jobs, err := manage.JobsOf(a.service)
 	body := info{ReadOnly: a.opts.ReadOnly(), Tracking: err == nil, TrackingDown: err == nil && !jobs.Healthy()}
+	if body.TrackingDown {
+		body.TrackingOutage = status.StoppedWithTracking(a.service.Config())
+	}
 	body.Notifies = a.service.Config().NotifyURL != ""
 	grant := grantOf(ctx)
 	body.Access = rights{Token: grant.Name, Scopes: grant.Scopes, Processes: grant.Processes, Types: grant.Types, Show: grant.Show}

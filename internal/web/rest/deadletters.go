@@ -7,7 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/goconsumer/consumer/deadletter"
@@ -22,6 +24,7 @@ type DeadFilter struct {
 	Type   string `query:"type" json:"type,omitempty" doc:"A job type; * matches any text."`
 	Reason string `query:"reason" json:"reason,omitempty"`
 	Error  string `query:"error" json:"error,omitempty" doc:"Text in the error."`
+	Text   string `query:"q" json:"q,omitempty" doc:"Text in the id, type or error, or in a value of the payload or meta, in any case."`
 	Since  string `query:"since" json:"since,omitempty" doc:"An age such as 1h, or an RFC 3339 time."`
 	Until  string `query:"until" json:"until,omitempty" doc:"An age such as 1h, or an RFC 3339 time."`
 	ID     string `query:"id" json:"id,omitempty"`
@@ -35,6 +38,7 @@ type DeadFilter struct {
 type DeadSelection struct {
 	DeadFilter
 	IDs    []string `json:"ids,omitempty" minItems:"1" maxItems:"10000"`
+	Refs   []string `json:"refs,omitempty" minItems:"1" maxItems:"1000" nullable:"false" doc:"The ref of each dead letter, which tells apart those with one id."`
 	All    bool     `json:"all,omitempty" doc:"Required if there is no filter."`
 	Limit  int      `json:"limit,omitempty" minimum:"1" doc:"Only this many of the oldest matches."`
 	Rate   float64  `json:"rate,omitempty" minimum:"0" doc:"At most this many per second."`
@@ -47,9 +51,27 @@ type replayRequest struct {
 	DropCheckpoint bool   `json:"drop_checkpoint,omitempty" doc:"Start the jobs from the beginning."`
 }
 
+// DeadChoice chooses among the dead letters with one id, as query parameters or body members. The default is the oldest.
+type DeadChoice struct {
+	Ref string `query:"ref" json:"ref,omitempty" doc:"The dead letter's ref, to choose among several with the id. The default is the oldest."`
+	At  int64  `query:"at" json:"at,omitempty" minimum:"0" doc:"The dead letter's at, instead of its ref."`
+}
+
+func (c DeadChoice) failedAt() time.Time {
+	if c.At == 0 {
+		return time.Time{}
+	}
+	return time.Unix(c.At, 0)
+}
+
+type deadDetail struct {
+	manage.DeadDetail
+	PayloadText string `json:"payload_text,omitempty" doc:"The job's payload byte for byte, for an editor. In job, it lacks the spaces between its values."`
+}
+
 type editRequest struct {
+	DeadChoice
 	Payload json.RawMessage `json:"payload" doc:"An object or an array. It replaces the job's payload byte for byte."`
-	At      int64           `json:"at,omitempty" minimum:"0" doc:"The dead letter's at, to choose among several with the id. By default the oldest is replayed."`
 	To      string          `json:"to,omitempty" doc:"Publish to this process instead."`
 
 	DropCheckpoint bool `json:"drop_checkpoint,omitempty" doc:"Start the job from the beginning."`
@@ -70,6 +92,7 @@ type (
 	getDeadInput struct {
 		NamePath
 		IDPath
+		DeadChoice
 	}
 	changeDeadInput[T any] struct {
 		NamePath
@@ -93,7 +116,7 @@ func addDeadLetters(a *API) {
 }
 
 func (f DeadFilter) parse() (filter deadletter.Filter, err error) {
-	filter = deadletter.Filter{Type: f.Type, Reason: f.Reason, Error: f.Error, ID: f.ID, Cause: f.Cause, IgnoreCase: f.IgnoreCase}
+	filter = deadletter.Filter{Type: f.Type, Reason: f.Reason, Error: f.Error, Text: f.Text, ID: f.ID, Cause: f.Cause, IgnoreCase: f.IgnoreCase}
 	filter.Fields, err = joinWhere(f.Where)
 	if err != nil {
 		return filter, err
@@ -112,6 +135,10 @@ func (f DeadFilter) parse() (filter deadletter.Filter, err error) {
 
 func (s DeadSelection) parse() (deadletter.Filter, error) {
 	filter, err := s.DeadFilter.parse()
+	if slices.Contains(s.Refs, "") {
+		return filter, badRequest("a ref is empty")
+	}
+	filter.Refs = strings.Join(s.Refs, ",")
 	if err == nil && filter.IsEmpty() && len(s.IDs) == 0 && !s.All {
 		return filter, badRequest(`nothing is selected: give ids, a filter or "all": true`)
 	}
@@ -168,13 +195,16 @@ func (h *deadLetterHandlers) listDead(ctx context.Context, in *listDeadInput, ou
 	})
 }
 
-func (h *deadLetterHandlers) getDead(ctx context.Context, in *getDeadInput) (detail manage.DeadDetail, err error) {
-	dead, filter, err := h.openDead(ctx, in.Name, DeadFilter{ID: in.ID}.parse)
+func (h *deadLetterHandlers) getDead(ctx context.Context, in *getDeadInput) (detail deadDetail, err error) {
+	dead, _, err := h.openDead(ctx, in.Name, DeadFilter{}.parse)
 	if err != nil {
 		return detail, err
 	}
-	err = dead.Select(ctx, filter, func(e *deadletter.Entry) error {
-		detail = dead.Detail(e)
+	err = dead.Select(ctx, manage.OneDeadLetter(in.ID, in.failedAt(), in.Ref), func(e *deadletter.Entry) error {
+		detail.DeadDetail = dead.Detail(e)
+		if e.Record.Job != nil {
+			detail.PayloadText = string(e.Record.Job.Payload)
+		}
 		return deadletter.ErrEnough
 	})
 	if err == nil && detail.ID == "" {
@@ -232,10 +262,7 @@ func (h *deadLetterHandlers) editDead(ctx context.Context, in *editDeadInput) (d
 	if err := h.confiner.checkReplay(ctx, dead, deadletter.Filter{ID: in.ID}, cmp.Or(in.Body.To, in.Name)); err != nil {
 		return deadReport{}, err
 	}
-	edit := manage.DeadEdit{ID: in.ID, Payload: in.Body.Payload, To: in.Body.To, DropCheckpoint: in.Body.DropCheckpoint}
-	if in.Body.At > 0 {
-		edit.At = time.Unix(in.Body.At, 0)
-	}
+	edit := manage.DeadEdit{ID: in.ID, Ref: in.Body.Ref, At: in.Body.failedAt(), Payload: in.Body.Payload, To: in.Body.To, DropCheckpoint: in.Body.DropCheckpoint}
 	err = dead.ReplayEdited(ctx, edit)
 	switch {
 	case errors.Is(err, deadletter.ErrNotFound):

@@ -47,15 +47,33 @@ type JobScope struct {
 	Type    string `query:"type"`
 }
 
-type listJobsInput struct {
-	JobScope
-	Paging
-	State    string   `query:"state" enum:"ready,delayed,running,retrying,completed,dead,discarded,inactive,active,failed,complete" doc:"Replies say inactive for ready, active for running, failed for retrying and complete for completed. Both words are accepted here."`
+// JobSearch holds the filters for which jobs have to be read.
+type JobSearch struct {
 	Priority string   `query:"priority" doc:"A name or a number."`
 	Text     string   `query:"q" doc:"Text in the id, type or error, or in a value of the payload or meta, in any case."`
 	Cause    string   `query:"cause" doc:"The id of a failure cause."`
 	Where    []string `query:"where,explode" doc:"Exact conditions such as payload.orderId=4711 or meta.tenantId=acme. All must hold."`
-	Order    string   `query:"order" enum:"asc,desc" default:"desc"`
+}
+
+func (s JobSearch) query(scope JobScope) (query tracking.Query, err error) {
+	query = tracking.Query{Process: scope.Process, Type: scope.Type, Text: s.Text, Cause: s.Cause}
+	if s.Priority != "" {
+		level, err := priority(s.Priority).level()
+		if err != nil {
+			return query, err
+		}
+		query.Priority = &level
+	}
+	query.Where, err = joinWhere(s.Where)
+	return query, err
+}
+
+type listJobsInput struct {
+	JobScope
+	JobSearch
+	Paging
+	State string `query:"state" enum:"ready,delayed,running,retrying,completed,dead,discarded,inactive,active,failed,complete" doc:"Replies say inactive for ready, active for running, failed for retrying and complete for completed. Both words are accepted here."`
+	Order string `query:"order" enum:"asc,desc" default:"desc"`
 }
 
 // pageJob is a page of jobs. Its name is that of its schema in the OpenAPI document.
@@ -88,10 +106,7 @@ func addJobs(a *API) {
 	handle(a, create, a.publisher.createJob)
 
 	streamJobs[pageJob](a, operation("GET /jobs", "list-jobs", "List and search jobs"), listJobs)
-	readJobs(a, operation("GET /job-counts", "count-jobs", "Count jobs by state"),
-		func(ctx context.Context, jobs *manage.Jobs, in *JobScope) (map[tracking.State]int64, error) {
-			return jobs.Queries.Counts(ctx, in.Process, in.Type)
-		})
+	readJobs(a, operation("GET /job-counts", "count-jobs", "Count jobs by state"), a.countJobs)
 	readJobs(a, operation("GET /job-types", "list-job-types", "List the types of the tracked jobs"),
 		func(ctx context.Context, jobs *manage.Jobs, _ *none) ([]string, error) {
 			types, err := jobs.Queries.Types(ctx)
@@ -166,22 +181,15 @@ func changeJob[In any](a *API, op huma.Operation, fn func(context.Context, *mana
 	})
 }
 
-func listJobs(ctx context.Context, jobs *manage.Jobs, in *listJobsInput, out *listWriter) (err error) {
-	query := tracking.Query{
-		Process: in.Process, Type: in.Type, State: tracking.State(in.State), Text: in.Text, Cause: in.Cause,
-		Ascending: in.Order == "asc", Limit: in.Limit, Cursor: in.Cursor,
-	}
-	if in.Priority != "" {
-		level, err := priority(in.Priority).level()
-		if err != nil {
-			return err
-		}
-		query.Priority = &level
-	}
-	query.Where, err = joinWhere(in.Where)
+func listJobs(ctx context.Context, jobs *manage.Jobs, in *listJobsInput, out *listWriter) error {
+	query, err := in.query(in.JobScope)
 	if err != nil {
 		return err
 	}
+	query.State = tracking.State(in.State)
+	query.Ascending = in.Order == "asc"
+	query.Limit = in.Limit
+	query.Cursor = in.Cursor
 	reader := jobReader{jobs: jobs, query: query}
 	err = reader.each(ctx, func(job tracking.Job) error { return out.add(job) })
 	out.nextCursor = reader.query.Cursor

@@ -164,10 +164,7 @@ func DecodeJob(body []byte, process *config.Process) (core.Outgoing, error) {
 	decoder := json.NewDecoder(bytes.NewReader(normal))
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(&n); err != nil {
-		if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-			err = fmt.Errorf("%s cannot be a JSON %s", wrong.Field, wrong.Value)
-		}
-		return core.Outgoing{}, err
+		return core.Outgoing{}, explainType(err)
 	}
 	if n.Process != "" && n.Process != process.Name {
 		return core.Outgoing{}, fmt.Errorf("the job is for process %q, not %s", n.Process, process.Name)

@@ -52,7 +52,8 @@ type newSchedule struct {
 
 type saveScheduleInput struct {
 	NamePath
-	Body ScheduleDefinition
+	MustExist bool `query:"must_exist" doc:"Answer 404 instead of creating the schedule."`
+	Body      ScheduleDefinition
 }
 
 type scheduleRun struct {
@@ -74,6 +75,9 @@ func addSchedules(a *API) {
 		})
 	handle(a, operation("PUT /schedules/{name}", "save-schedule", "Create or replace a runtime schedule; a pause stays"),
 		func(ctx context.Context, in *saveScheduleInput) (scheduleStatus, error) {
+			if in.MustExist {
+				return handlers.defineSchedule(ctx, in.Name, in.Body, handlers.replaceSchedule)
+			}
 			return handlers.defineSchedule(ctx, in.Name, in.Body, a.service.Schedules.SaveKeepingAttempts)
 		})
 	handleChange(a, operation("DELETE /schedules/{name}", "delete-schedule", "Delete a runtime schedule"),
@@ -150,6 +154,18 @@ func (h *scheduleHandlers) defineSchedule(ctx context.Context, name string, d Sc
 	}
 	status, err := store(ctx, entry)
 	return scheduleStatus{status}, scheduleProblem(err)
+}
+
+// replaceSchedule keeps the attempt limit, which a request can neither see nor set.
+func (h *scheduleHandlers) replaceSchedule(ctx context.Context, entry schedule.Schedule) (schedule.Status, error) {
+	status, err := h.schedules.Update(ctx, entry.Name, func(stored *schedule.Schedule) {
+		entry.MaxAttempts = stored.MaxAttempts
+		*stored = entry
+	})
+	if errors.Is(err, schedule.ErrUnknown) {
+		err = host.Errorf(schedule.ErrUnknown, "no schedule is named %q: it may have been deleted", entry.Name)
+	}
+	return status, err
 }
 
 func (h *scheduleHandlers) pauseSchedule(paused bool) func(context.Context, *NamePath) (scheduleStatus, error) {

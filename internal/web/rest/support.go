@@ -52,6 +52,13 @@ func admitSupport(r *http.Request, route string) (*http.Request, error) {
 	if err != nil {
 		return nil, badRequest("the query is invalid: %s", err)
 	}
+	if query.Has("cause") {
+		id, ok := causeOfAlias(query.Get("cause"))
+		if !ok {
+			return nil, forbidden("token %s may filter only by a cause that this server has listed since its start: list the failures again", grant.Name)
+		}
+		query.Set("cause", id)
+	}
 	grant.Scopes = []access.Scope{access.Read}
 	r = r.Clone(context.WithValue(WithGrant(r.Context(), grant), supportViewKey{}, view))
 	// huma has a parser of its own, which must not find anything else in the query.

@@ -15,22 +15,22 @@ import (
 
 // supportRoute is a route that the scope support may use.
 type supportRoute struct {
-	// query names the allowed parameters. where is kept to the fields that the token may see.
+	// query names the allowed parameters. where is kept to the fields that the token may see, and cause to aliases.
 	query string
 	// reply describes the body. For a stream, or a route of handleList, it describes one element.
 	reply shape
 }
 
 var supportRoutes = map[string]supportRoute{
-	"GET /api/v1/info": {"", object("read_only tracking tracking_down fleet fleet_down notifies", parts{"access": object("token scopes processes types show", nil)})},
+	"GET /api/v1/info": {"", object("read_only tracking tracking_down tracking_outage fleet fleet_down notifies", parts{"access": object("token scopes processes types show", nil)})},
 	// The OpenAPI document holds no data, and does not pass through a shape.
 	"GET /api/v1/openapi.json":     {"", scalar},
 	"GET /api/v1/openapi.yaml":     {"", scalar},
 	"GET /api/v1/openapi-3.0.json": {"", scalar},
 	"GET /api/v1/openapi-3.0.yaml": {"", scalar},
 
-	"GET /api/v1/jobs":           {"process type state priority where order limit cursor", jobShape},
-	"GET /api/v1/job-counts":     {"process type", object("inactive delayed active failed complete dead discarded", nil)},
+	"GET /api/v1/jobs":           {"process type state priority cause where order limit cursor", jobShape},
+	"GET /api/v1/job-counts":     {"process type priority cause where", object("inactive delayed active failed complete dead discarded incomplete", nil)},
 	"GET /api/v1/job-types":      {"", scalar},
 	"GET /api/v1/jobs/{id}":      {"process", jobShape},
 	"GET /api/v1/jobs/{id}/wait": {"process timeout_ms", jobShape},
@@ -44,8 +44,8 @@ var supportRoutes = map[string]supportRoute{
 	"GET /api/v1/workflows/{id}/graph": {"", graphShape},
 
 	"GET /api/v1/failures":                           {"process type since limit max_scan", failuresShape},
-	"GET /api/v1/processes/{name}/dead-letters":      {"type reason since until id where ignore_case limit cursor", deadLetterShape},
-	"GET /api/v1/processes/{name}/dead-letters/{id}": {"process", deadLetterShape},
+	"GET /api/v1/processes/{name}/dead-letters":      {"type reason since until id cause where ignore_case limit cursor", deadLetterShape},
+	"GET /api/v1/processes/{name}/dead-letters/{id}": {"process at", deadLetterShape},
 
 	"GET /api/v1/schedules":        {"process type q where source state limit cursor", object("next_cursor", parts{"items": scheduleShape})},
 	"GET /api/v1/schedules/{name}": {"", scheduleShape},
@@ -86,13 +86,15 @@ var (
 		"attempts": object("number worker started_at finished_at outcome", nil),
 	})
 	deadLetterShape = object("id type at attempt replayed queue process transport", parts{
-		"reason": reasonShape,
-		"raw":    nothing,
-		"job":    object("jobId jobType", parts{"payload": shownPayload, "meta": shownMeta, otherMembers: nothing}),
+		"reason":       reasonShape,
+		"raw":          nothing,
+		"ref":          nothing, // A guess at the contents could be tested against it.
+		"payload_text": nothing,
+		"job":          object("jobId jobType", parts{"payload": shownPayload, "meta": shownMeta, otherMembers: nothing}),
 	})
 	// The id of a group is a hash of its error, against which a guess could be tested.
 	failuresShape = object("partial total_groups tracking", parts{
-		"groups":    object("process type dead failing due held first_at last_at example_id", parts{"id": alias}),
+		"groups":    object("process type dead failing due held first_at last_at example_id", parts{"id": causeAlias}),
 		"processes": object("process dead failing", parts{"warnings": eachOf(hidden)}),
 	})
 	scheduleShape = object("name cron every timezone process type next_run last_run last_job_id missed source paused shadowed state", parts{
@@ -102,7 +104,7 @@ var (
 	})
 	auditShape = object("id at kind action outcome count at_least skipped failed requests duration_ms", parts{
 		"caller": object("via token user address", nil),
-		"target": object("process type state", nil),
+		"target": object("process type state decision", nil),
 	})
 )
 
@@ -115,7 +117,7 @@ var (
 		"reason": reasonShape,
 	})
 	graphShape = object("omitted", parts{
-		"nodes": object("id name process type when signal", parts{"counts": stepCountsShape}),
+		"nodes": object("id name process type when signal handled", parts{"counts": stepCountsShape}),
 		"edges": object("from to added", nil),
 	})
 )
