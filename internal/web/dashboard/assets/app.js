@@ -1,15 +1,16 @@
 // The entry point: navigation and the frame around every page.
-import { Confirmation, Toast } from "./components/actions.js";
-import { BulkProgress } from "./components/bulk.js";
+import { Toast } from "./components/actions.js";
+import { Dialogs } from "./components/dialog.js";
 import { Alert, loaded, Note, PageHeader } from "./components/display.js";
-import { FormDialog } from "./components/form.js";
 import { Icon } from "./components/icon.js";
-import { canRead, hasToken, hidesContents, rights, signedOut, signOut } from "./lib/api.js";
+import { canRead, endSession, hasToken, hidesContents, rights, session, signedOut, signOut } from "./lib/api.js";
 import { compact, sum } from "./lib/format.js";
-import { connection, every, useProcesses, useResource, useStatsStream } from "./lib/live.js";
+import { useProcesses, useServer } from "./lib/live.js";
+import { useResource } from "./lib/resource.js";
 import { link, route } from "./lib/router.js";
 import { toggleTheme } from "./lib/theme.js";
-import { html, render, useLayoutEffect } from "./lib/view.js";
+import { showsExactTimes, toggleExactTimes } from "./lib/times.js";
+import { html, render, useLayoutEffect, useRef } from "./lib/view.js";
 import { AuditPage } from "./pages/audit.js";
 import { DeadLettersPage } from "./pages/dead-letters.js";
 import { FailuresPage } from "./pages/failures.js";
@@ -24,10 +25,17 @@ import { SchedulesPage } from "./pages/schedules.js";
 import { WorkflowPage } from "./pages/workflow.js";
 import { WorkflowsPage } from "./pages/workflows.js";
 
-/** @import { Resource } from "./lib/live.js" */
+/** @import { Resource } from "./lib/resource.js" */
 /** @import { Access, Fleet, Info } from "./lib/types.js" */
 
 const fleetReloadMs = 2000;
+
+/** What an outage of the tracking store means, by the processes that stop with it. */
+const trackingOutages = {
+  all: "No job runs until it is back.",
+  some: "The processes that use its server as their broker run no job. The others do, but their records may be out of date.",
+  none: "Jobs still run, but their records may be out of date.",
+};
 
 // A token for some processes cannot use the pages that need allProcesses, and sees one process at a time on those with oneProcess.
 const pages = [
@@ -63,10 +71,9 @@ const forToken = (info) => ({
   can_signal: !info.read_only && (info.access.scopes.includes("signal") || info.access.scopes.includes("operate")),
 });
 
-/** @param {{current?: string, info?: Info, lostHosts: number}} props */
-function Sidebar({ current, info, lostHosts }) {
+/** @param {{current?: string, info?: Info, status: string, lostHosts: number}} props */
+function Sidebar({ current, info, status, lostHosts }) {
   const dead = sum(useProcesses()?.map((p) => p.dead) ?? []) ?? 0;
-  const status = connection.use();
   return html`<header class="sidebar">
     <a class="brand" href=${link("")}><img src="assets/logo.svg" alt="" />consumer</a>
     <nav aria-label="Main">
@@ -79,31 +86,42 @@ function Sidebar({ current, info, lostHosts }) {
     </nav>
     <div class="row tools">
       <span class="dot" data-tone=${status}>${status}${info?.read_only && !info.can_signal && ", read-only"}</span>
+      <button aria-label="Exact times" title="Exact times" aria-pressed=${showsExactTimes.use()} onClick=${toggleExactTimes}><${Icon} name="schedules" /></button>
       <button aria-label="Switch theme" title="Switch theme" onClick=${toggleTheme}><${Icon} name="theme" /></button>
       ${hasToken() && html`<button aria-label="Sign out" title=${`Sign out ${info?.access.token ?? ""}`} onClick=${signOut}><${Icon} name="signOut" /></button>`}
     </div>
   </header>`;
 }
 
+/**
+ * Fills `rights`. A reload of the server's config can change them, which ends the session.
+ * @param {Access} [access]
+ */
+function useRights(access) {
+  const first = useRef(/** @type {string | undefined} */ (undefined));
+  rights.set(access); // not in an effect, because the page needs them in this render
+  useLayoutEffect(() => {
+    if (!access) return;
+    first.current ??= JSON.stringify(access);
+    if (!canRead(access)) signOut();
+    else if (first.current !== JSON.stringify(access)) endSession();
+  }, [access]);
+}
+
 function Frame() {
-  useStatsStream();
+  const { info: { data, error }, status } = useServer();
   const { page: name, query } = route.use();
   const page = pages.find((p) => p.name === name);
-  /** @type {Resource<Info>} */
-  const { data, error } = useResource("info");
   /** @type {Resource<Fleet>} */
-  const fleet = useResource(data && data.fleet !== "off" ? "hosts" : "", every(fleetReloadMs));
+  const fleet = useResource(data && data.fleet !== "off" ? "hosts" : "", { everyMs: fleetReloadMs });
   const lostHosts = fleet.data?.hosts.filter((h) => h.health === "lost").length ?? 0;
-  const offline = connection.use() === "Offline";
+  const offline = status === "Offline";
   const listsProblems = page?.view === OverviewPage;
   useLayoutEffect(() => {
     scrollTo(0, 0);
     document.querySelector("main")?.focus({ preventScroll: true });
   }, [name, query.cursor]);
-  useLayoutEffect(() => {
-    rights.set(data?.access);
-    if (data && !canRead(data.access)) signOut(); // a reload has taken the scope away
-  }, [data]);
+  useRights(data?.access);
   const own = data?.access.processes;
   const lacksProcess = own && page?.oneProcess && !query.process;
   useLayoutEffect(() => {
@@ -111,10 +129,12 @@ function Frame() {
   });
   const view = page && !isAllowed(page, data?.access) ? NotAllowedPage : (page?.view ?? NotFoundPage);
   return html`<div class="frame">
-    <${Sidebar} current=${page?.parent ?? page?.name} info=${data && forToken(data)} lostHosts=${lostHosts} />
+    <${Sidebar} current=${page?.parent ?? page?.name} info=${data && forToken(data)} status=${status} lostHosts=${lostHosts} />
     <main tabindex="-1">
-      ${offline && html`<${Alert} title="Connection lost.">Showing the last known data while reconnecting.<//>`}
-      ${!listsProblems && data?.tracking_down && html`<${Alert} title="The tracking store is not answering.">Jobs still run, but their records may be out of date.<//>`}
+      ${offline && data && html`<${Alert} title="Connection lost.">Showing the last known data while reconnecting.<//>`}
+      ${status === "Slow" && html`<${Alert} tone="amber" title="The counts are out of date.">The server answers, but its statistics are late.<//>`}
+      ${!listsProblems && !offline && data?.tracking_outage && html`
+        <${Alert} title="The tracking store is not answering.">${trackingOutages[data.tracking_outage]}<//>`}
       ${!listsProblems && !offline && Boolean(fleet.error?.status) && html`<${Alert} title="The state store is not answering.">
         Hosts keep their last instructions. Their states, rates and history are unknown. <small>${fleet.error?.message}</small>
       <//>`}
@@ -122,15 +142,16 @@ function Frame() {
         ${data?.access.show && `Your token shows only ${data.access.show.join(", ")}.`}
       <//>`}
       ${loaded(data ? { data } : { error }, (info) => !lacksProcess && html`<${view} info=${forToken(info)} query=${query} fleet=${fleet} />`)}
-      <${FormDialog} />
-      <${Confirmation} />
-      <${BulkProgress} />
+      <${Dialogs} />
       <${Toast} />
     </main>
   </div>`;
 }
 
-const App = () => html`<${signedOut.use() ? LoginPage : Frame} />`;
+function App() {
+  const key = session.use();
+  return signedOut.use() ? html`<${LoginPage} />` : html`<${Frame} key=${key} />`;
+}
 
 addEventListener("keydown", (event) => {
   const search = document.querySelector("input[type=search]");

@@ -1,6 +1,6 @@
 // Circuit breakers, with the controls that pause and resume one key.
 import { path, request } from "../lib/api.js";
-import { useResource } from "../lib/live.js";
+import { useResource } from "../lib/resource.js";
 import { link } from "../lib/router.js";
 import { html } from "../lib/view.js";
 import { Action, warn } from "./actions.js";
@@ -8,7 +8,7 @@ import { Alert, Badge, Card, Time } from "./display.js";
 import { openForm } from "./form.js";
 import { table } from "./table.js";
 
-/** @import { Resource } from "../lib/live.js" */
+/** @import { Resource } from "../lib/resource.js" */
 /** @import { Breaker, BreakerList, BreakerSetting } from "../lib/types.js" */
 
 const shownBreakers = 50;

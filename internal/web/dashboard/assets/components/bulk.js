@@ -2,9 +2,10 @@
 import { path, request, requestLines } from "../lib/api.js";
 import { capitalize, number, plural } from "../lib/format.js";
 import { stateLabel } from "../lib/job.js";
+import { thisVisit } from "../lib/router.js";
 import { Store } from "../lib/store.js";
 import { html } from "../lib/view.js";
-import { confirmed, Dialog } from "./actions.js";
+import { confirmed, openDialog } from "./dialog.js";
 
 /** @import { ActionReport } from "../lib/types.js" */
 
@@ -18,8 +19,6 @@ import { confirmed, Dialog } from "./actions.js";
  * @property {string} [noun] "job" by default
  * @property {string} [process]
  */
-
-const running = new Store(/** @type {{title: string, done: number, total: number, stop: () => void} | null} */ (null));
 
 /** The routes for dead letters report count, and the others done. */
 const doneOf = (/** @type {ActionReport} */ report) => report.done ?? report.count ?? 0;
@@ -35,7 +34,9 @@ export async function runBulk(bulk) {
   const { verb, noun = "job" } = bulk;
   /** @type {ActionReport[]} */
   const counts = [];
+  const visit = thisVisit();
   for (const { url, body } of bulk.steps) counts.push(await request("POST", url, { ...body, dry_run: true }));
+  if (visit.aborted) return;
   // The limit spares jobs that arrive while the dialog is open.
   const steps = bulk.steps.flatMap(({ url, body }, i) => {
     if (counts[i].incomplete) return { url, body };
@@ -71,14 +72,15 @@ async function execute({ steps, past, noun = "job" }, title, count) {
   const abort = new AbortController();
   /** @type {ActionReport[]} */
   const reports = [];
-  const show = () => running.set({ title, done: total(reports, doneOf), total: count, stop: () => abort.abort() });
+  const progress = new Store(0);
   const done = () => plural(total(reports, doneOf), noun);
-  show();
+  const dialog = openDialog(title, html`<${Progress} progress=${progress} count=${count} />`);
+  dialog.closed.then(() => abort.abort());
   try {
     for (const [i, { url, body }] of steps.entries()) {
       await requestLines(url, body, abort.signal, (/** @type {ActionReport} */ report) => {
         reports[i] = report;
-        show();
+        progress.set(total(reports, doneOf));
       });
     }
   } catch (cause) {
@@ -86,7 +88,7 @@ async function execute({ steps, past, noun = "job" }, title, count) {
     if (!reports.length) throw cause;
     throw new Error(`Stopped after at least ${done()}: ${/** @type {Error} */ (cause).message}`, { cause });
   } finally {
-    running.set(null);
+    dialog.close();
   }
   const [skipped, failed, left] = [total(reports, (r) => r.skipped), total(reports, (r) => r.failed), total(reports, (r) => r.left)];
   const notes = [skipped && `Skipped ${number(skipped)}.`, failed && `Failed on ${number(failed)}.`, left && `The broker still reports ${number(left)}.`];
@@ -96,16 +98,15 @@ async function execute({ steps, past, noun = "job" }, title, count) {
   return text;
 }
 
-/** Shows the running action. Closing the dialog stops it. */
-export function BulkProgress() {
-  const action = running.use();
-  return action && html`<${Dialog} title=${action.title} onClose=${action.stop}>
-    <progress class="wide" aria-label="Progress" max=${Math.max(action.total, action.done)} value=${action.done} />
+/** @param {{progress: Store<number>, count: number}} props Closing its dialog stops the action. */
+function Progress({ progress, count }) {
+  const done = progress.use();
+  return html`
+    <progress class="wide" aria-label="Progress" max=${Math.max(count, done)} value=${done} />
     <form method="dialog" class="row spread">
-      <span>${number(action.done)} of ${number(action.total)} done</span>
+      <span>${number(done)} of ${number(count)} done</span>
       <button autofocus>Stop</button>
-    </form>
-  <//>`;
+    </form>`;
 }
 
 /** @param {string} process */

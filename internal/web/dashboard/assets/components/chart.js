@@ -1,5 +1,5 @@
 // Time series, drawn by uPlot.
-import { clock, compact, moment, number, sum } from "../lib/format.js";
+import { clock, duration, exactDuration, exactNumber, moment, number } from "../lib/format.js";
 import { theme } from "../lib/theme.js";
 import { html, useLayoutEffect, useRef, useState } from "../lib/view.js";
 import uPlot from "../third_party/uplot.min.js";
@@ -8,18 +8,12 @@ import { Card } from "./display.js";
 /** @import { Figure } from "../lib/format.js" */
 /** @typedef {{at: string}} Point */
 /** @typedef {{label: string, color: string, value: (point: any) => Figure}} Series */
-/** @typedef {{ready: Figure, in_flight: Figure, delayed: Figure}} Backlog */
 
 const minSpanSeconds = 30;
 
-/**
- * The series of a backlog chart. Brokers do not tell the states within a series apart.
- * @type {(queues: (point: any) => Backlog[]) => Series[]}
- */
-export const backlogSeries = (queues) => [
-  { label: "Ready or running", color: "accent", value: (point) => sum(queues(point).flatMap((q) => [q.ready, q.in_flight])) },
-  { label: "Delayed or retrying", color: "amber", value: (point) => sum(queues(point).map((q) => q.delayed)) },
-];
+/** The seconds between two marks of an axis of durations. */
+const durationSteps = [0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 15, 30, ...[1, 2, 5, 10, 15, 30].map((min) => min * 60),
+  ...[1, 2, 6, 12, 24, 120, 1200, 12_000, 120_000].map((hours) => hours * 3600)];
 
 /** @param {string} name of a colour in base.css */
 const color = (name) => getComputedStyle(document.documentElement).getPropertyValue(`--${name}`).trim();
@@ -85,10 +79,10 @@ const tickLabel = (seconds, step) => {
 /**
  * The legend shows the point under the pointer, or else `summary`, or else the last point, and says which.
  * @param {{
- *   title: string, points: Point[], series: Series[], summary?: object, summaryLabel?: string, format?: (n: Figure) => string, minTop?: number,
+ *   title: string, points: Point[], series: Series[], summary?: object, summaryLabel?: string, isDuration?: boolean, minTop?: number,
  * }} props
  */
-export function Chart({ title, points, series, summary, summaryLabel = "Now", format, minTop = 4 }) {
+export function Chart({ title, points, series, summary, summaryLabel = "Now", isDuration, minTop = 4 }) {
   const [hovered, setHovered] = useState(-1);
   const target = usePlot(points, series, minTop, () => {
     const axis = { stroke: color("muted"), font: "11px Inter, system-ui, sans-serif", ticks: { show: false } };
@@ -97,14 +91,17 @@ export function Chart({ title, points, series, summary, summaryLabel = "Now", fo
       hooks: { setCursor: [(plot) => setHovered(plot.cursor.idx ?? -1)] },
       axes: [
         { ...axis, size: 28, gap: 8, space: 56, grid: { show: false }, values: (_, ticks, _axis, _space, step) => ticks.map((t) => tickLabel(t, step)) },
-        { ...axis, size: format ? 60 : 44, grid: { stroke: color("border"), width: 1 }, values: (_, ticks) => ticks.map(format ?? compact) },
+        {
+          ...axis, size: isDuration ? 60 : 48, grid: { stroke: color("border"), width: 1 }, ...(isDuration && { incrs: durationSteps }),
+          values: (_, ticks) => ticks.map(isDuration ? exactDuration : exactNumber),
+        },
       ],
     };
   });
   const shown = points[hovered] ?? summary ?? points.at(-1);
   const legend = html`<div class="row legend">
     <span class="muted">${points[hovered] ? moment(points[hovered].at) : summaryLabel}:</span>
-    ${series.map((s) => html`<span class="dot" data-tone=${s.color}>${s.label} <b>${(format ?? number)(shown && s.value(shown))}</b></span>`)}
+    ${series.map((s) => html`<span class="dot" data-tone=${s.color}>${s.label} <b>${(isDuration ? duration : number)(shown && s.value(shown))}</b></span>`)}
   </div>`;
   return html`<${Card} title=${title} aside=${legend}>
     <div class="chart" ref=${target} role="img" aria-label="${title} over time" data-points=${points.length} />

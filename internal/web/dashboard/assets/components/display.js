@@ -1,10 +1,14 @@
 // Building blocks that only show data.
-import { jsonText, number, relative, unknown } from "../lib/format.js";
+import { hidesContents, rights } from "../lib/api.js";
+import { absolute, clock, number, relative, unknown } from "../lib/format.js";
 import { stateLabel } from "../lib/job.js";
-import { html, useEffect, withVisibleControls } from "../lib/view.js";
+import { offline, refresh } from "../lib/resource.js";
+import { showsExactTimes } from "../lib/times.js";
+import { html, useEffect, useState, withVisibleControls } from "../lib/view.js";
 import { Icon } from "./icon.js";
 
-/** @import { Resource } from "../lib/live.js" */
+/** @import { Resource } from "../lib/resource.js" */
+/** @import { JsonText } from "../lib/json.js" */
 /** @import { Children } from "../lib/view.js" */
 /** @import { IconName } from "./icon.js" */
 
@@ -50,7 +54,10 @@ export function Meter({ value, max, label }) {
 /** @param {{at?: string | number | null}} props RFC 3339 or Unix milliseconds. */
 export function Time({ at }) {
   const date = new Date(at ?? 0);
-  return date.getTime() > 0 ? html`<time datetime=${date.toISOString()} title=${date.toLocaleString()}>${relative(date)}</time>` : unknown;
+  const isExact = showsExactTimes.use();
+  if (!(date.getTime() > 0)) return unknown;
+  const [shown, other] = isExact ? [absolute, relative] : [relative, absolute];
+  return html`<time class=${isExact ? "exact" : undefined} datetime=${date.toISOString()} title=${other(date)}>${shown(date)}</time>`;
 }
 
 /** @param {{title: string, tone?: string, aside?: Children, children?: Children}} props */
@@ -72,17 +79,26 @@ export function Loading() {
   return html`<div class="loading" role="status" aria-label="Loading"><span /><span /><span /></div>`;
 }
 
+const staleness = { late: "Out of date: the server is slow", held: "Out of date: the rows stay while you use them" };
+
 /**
  * Renders a resource's data, its error, or a placeholder while it loads.
  * @template T
  * @param {Resource<T>} resource
  * @param {(data: T) => Children} show
  */
-export function loaded({ data, error }, show) {
+export function loaded({ data, error, stale }, show) {
+  const isExplained = data && offline.value; // by the frame
   return [
-    error && html`<${Alert} title=${data ? "Could not refresh." : "Could not load."}>${error.message}<//>`,
+    error && !isExplained && html`<${Alert} title=${data ? "Could not refresh." : "Could not load."}>${error.message}<//>`,
+    stale && !isExplained && html`<div class="stale" role="status"><span class="badge" data-tone="amber">${staleness[stale]}</span></div>`,
     data ? show(data) : !error && html`<${Loading} />`,
   ];
+}
+
+/** @param {{loadedAt?: number}} props Says when a list was read, which reloads only now and then. */
+export function ReadAt({ loadedAt }) {
+  return html`<span class="row">${loadedAt && html`<small>Read at ${clock(loadedAt)}</small>`}<button onClick=${refresh}>Refresh</button></span>`;
 }
 
 /** @param {{facts: Record<string, Children>}} props An undefined fact is left out. */
@@ -93,11 +109,28 @@ export function Facts({ facts }) {
 
 const maxHighlighted = 50_000;
 
-/** @param {{value: unknown}} props */
+/** @param {{value: JsonText}} props */
 export function Json({ value }) {
-  const text = jsonText(value ?? null);
+  const [isDecoded, setDecoded] = useState(false);
+  const text = (isDecoded ? value.decoded() : value).indented();
   // Splitting on a capture group puts the strings at the odd indexes.
   const parts = text.length > maxHighlighted ? [text] : text.split(/("(?:[^"\\]|\\.)*":?)/);
   const tokens = parts.map((part, i) => (i % 2 ? html`<span class=${part.endsWith(":") ? "key" : "string"}>${part}</span>` : part));
-  return html`<pre tabindex="0">${tokens}</pre>`;
+  return html`<div class="json">
+    <pre tabindex="0">${tokens}</pre>
+    ${value.text.includes("\\u") && html`<button class="link" onClick=${() => setDecoded(!isDecoded)}>${isDecoded ? "Show as stored" : "Decode escapes"}</button>`}
+  </div>`;
+}
+
+/**
+ * Reports whether the server has left out the whole of a payload, so that it only looks empty.
+ * @param {JsonText} [payload]
+ */
+export const isHidden = (payload) => hidesContents(rights.value) && payload?.text === "{}";
+
+/** @param {{payload?: JsonText}} props */
+export function Payload({ payload }) {
+  if (!payload || payload.text === "null") return html`<p class="muted">The payload is not stored.</p>`;
+  if (isHidden(payload)) return html`<p class="muted">The payload is hidden.</p>`;
+  return html`<${Json} value=${payload} />${hidesContents(rights.value) && html`<p class="muted">Any other fields are hidden.</p>`}`;
 }

@@ -1,7 +1,7 @@
 // Filter controls. Their state is the URL, so a filtered view can be shared.
 import { hidesContents, rights } from "../lib/api.js";
 import { compact } from "../lib/format.js";
-import { refresh } from "../lib/live.js";
+import { refresh } from "../lib/resource.js";
 import { link, navigate, route } from "../lib/router.js";
 import { html, useLayoutEffect, useRef, useState, withFields } from "../lib/view.js";
 import { Note } from "./display.js";
@@ -70,8 +70,8 @@ export function Choice({ name, label, options = [], format = String }) {
   </select>`;
 }
 
-/** @param {{name: string, current: string, tabs: {value: string, label: string, count?: number | null}[]}} props */
-export function Tabs({ name, current, tabs }) {
+/** @param {{name: string, current: string, tabs: {value: string, label: string, count?: number | null}[], atLeast?: boolean}} props atLeast means that the counts are lower bounds. */
+export function Tabs({ name, current, tabs, atLeast }) {
   const { page, query } = route.use();
   const nav = useRef(/** @type {HTMLElement | null} */ (null));
   // A phone has the tabs in one row that scrolls.
@@ -79,7 +79,7 @@ export function Tabs({ name, current, tabs }) {
   return html`<nav class="tabs" ref=${nav} aria-label=${`Filter by ${name}`}>
     ${tabs.map((tab) => html`
       <a key=${tab.value} href=${link(page, { ...query, [name]: tab.value, cursor: "" })} aria-current=${tab.value === current}>
-        ${tab.label} ${"count" in tab && html`<span class="count">${compact(tab.count)}</span>`}
+        ${tab.label} ${"count" in tab && html`<span class="count">${compact(tab.count)}${atLeast && "+"}</span>`}
       </a>`)}
   </nav>`;
 }

@@ -1,13 +1,13 @@
 // The list of problems that need an operator.
 import { request } from "../lib/api.js";
 import { capitalize } from "../lib/format.js";
-import { connection, every, useResource } from "../lib/live.js";
+import { offline, useResource } from "../lib/resource.js";
 import { html, useState } from "../lib/view.js";
 import { Action } from "./actions.js";
 import { Alert, Note } from "./display.js";
 import { openForm, SelectField } from "./form.js";
 
-/** @import { Resource } from "../lib/live.js" */
+/** @import { Resource } from "../lib/resource.js" */
 /** @import { Problem, StatusSummary } from "../lib/types.js" */
 
 const reloadMs = 3000;
@@ -87,9 +87,8 @@ function Gap({ unchecked: { kinds, reason } }) {
  * Says what the list cannot: that all is well, or what is unknown. Only a current answer is green.
  * @param {{status: Resource<StatusSummary>}} props
  */
-function Coverage({ status: { data, error } }) {
-  const offline = connection.use() === "Offline";
-  if (error || offline) return html`<${Note} tone="muted" title="The current problems are unknown.">${error?.message}<//>`;
+function Coverage({ status: { data, error, stale } }) {
+  if (offline.use() || error || stale) return html`<${Note} tone="muted" title="The current problems are unknown.">${error?.message}<//>`;
   if (!data) return html`<${Note} tone="muted" title="Checking for problems…" />`;
   if (data.status === "ok") return html`<${Note} tone="green" title="No problems.">Stores, brokers, hosts, queues, jobs, workflows and schedules were checked.<//>`;
   return data.unchecked.map((unchecked) => html`<${Gap} key=${unchecked.reason} unchecked=${unchecked} />`);
@@ -98,7 +97,7 @@ function Coverage({ status: { data, error } }) {
 /** @param {{kinds?: string[], canSilence?: boolean}} props With kinds, it shows only those problems, and nothing if there are none. */
 export function Problems({ kinds, canSilence }) {
   /** @type {Resource<StatusSummary>} */
-  const status = useResource("status", every(reloadMs));
+  const status = useResource("status", { everyMs: reloadMs });
   const [expanded, setExpanded] = useState(false);
   const found = (kinds ? status.data?.problems.filter((p) => kinds.includes(p.kind)) : status.data?.incidents) ?? [];
   // A folded list shows only its start, which a silenced problem must not take.

@@ -2,8 +2,9 @@
 import { path, request } from "../lib/api.js";
 import { capitalize, number, plural } from "../lib/format.js";
 import { html } from "../lib/view.js";
-import { Action, confirmed } from "./actions.js";
+import { Action } from "./actions.js";
 import { emptyQueue } from "./bulk.js";
+import { confirmed } from "./dialog.js";
 import { Note, Time } from "./display.js";
 import { openForm } from "./form.js";
 
@@ -32,7 +33,7 @@ async function control(name, command) {
   const warning = "Running jobs finish. This host then reports not ready until the process is started again.";
   if (command === "stop" && !(await confirmed(`Stop ${name} on this host?`, warning, "Stop"))) return;
   const { scope, paused } = await request("POST", path`processes/${name}/${command}`);
-  if (command === "resume" && paused) return `${name} is still paused, as the application has asked.`;
+  if (command === "resume" && paused) throw new Error(`${name} is still paused, as the application has asked.`);
   return `${pastTense[command]} ${name} ${where(scope)}.`;
 }
 

@@ -4,7 +4,7 @@ import { capitalize, plural } from "../lib/format.js";
 import { html } from "../lib/view.js";
 import { Badge, Note } from "./display.js";
 
-/** @import { Resource } from "../lib/live.js" */
+/** @import { Resource } from "../lib/resource.js" */
 /** @import { Fleet, Info, ProcessStats } from "../lib/types.js" */
 
 /**

@@ -48,9 +48,6 @@ export function checkboxes(rows, key, selected, select) {
   };
 }
 
-/** Rows must not move away under the mouse pointer or the keyboard focus, or while some are selected. */
-export const rowsInUse = () => document.querySelector(`tbody:focus-within, tbody :checked${matchMedia("(hover)").matches ? ", tbody:hover" : ""}`) != null;
-
 /** @param {{next?: string}} props The cursor of the next page. */
 export function Pager({ next }) {
   const { page, query } = route.use();

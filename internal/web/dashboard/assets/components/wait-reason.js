@@ -1,27 +1,29 @@
 // Explains why a job has not started.
 import { allHosts, onLiveHosts } from "../lib/fleet.js";
 import { capitalize, number, plural } from "../lib/format.js";
-import { useProcesses, useResource } from "../lib/live.js";
+import { useProcesses } from "../lib/live.js";
+import { useResource } from "../lib/resource.js";
 import { link, withQuery } from "../lib/router.js";
 import { html } from "../lib/view.js";
 import { Note, Time } from "./display.js";
 import { describeLimit } from "./limits.js";
 
-/** @import { Resource } from "../lib/live.js" */
+/** @import { Resource } from "../lib/resource.js" */
 /** @import { Fleet, Job, Limit, Page, ProcessStats } from "../lib/types.js" */
 
 /** @param {{job: Job}} props */
 function LimitUsage({ job }) {
   /** @type {Resource<Page<Limit>>} */
   const { data } = useResource(withQuery("limits", { process: job.process }));
-  const limit = data?.items[0];
+  const limit = data?.items.find(({ kind }) => job.reason?.includes(`${kind} limit`));
   if (!limit) return null;
-  const value = limit.by === "type" ? job.type : job.meta?.[limit.by?.replace(/^meta\./, "") ?? ""];
-  const key = typeof value === "string" ? value : (JSON.stringify(value) ?? "");
+  const value = job.meta?.members()[limit.by?.replace(/^meta\./, "") ?? ""];
+  const key = limit.by === "type" ? job.type : (value?.string() ?? value?.text ?? "");
   const usage = limit.keys.find((k) => k.key === key);
+  const running = usage?.running === undefined ? "" : `${number(usage.running)} running and `;
   return html`
-    ${` The limit is ${describeLimit(limit)}. `}
-    ${usage && `${key ? `Key ${key}` : "It"} has ${number(usage.running)} running and ${number(usage.waiting + usage.postponed)} waiting. `}
+    ${usage?.own ? ` Its key has its own limit of ${describeLimit(usage)}. ` : ` The ${limit.own_keys ? "default " : ""}limit is ${describeLimit(limit)}${limit.by ? ` per ${limit.by}` : ""}. `}
+    ${usage && `${key ? `Key ${key}` : "It"} has ${running}${number(usage.waiting + usage.postponed)} waiting. `}
     <a href=${link("processes")}>See the busiest keys</a>`;
 }
 
@@ -51,7 +53,7 @@ export function WaitReason({ job, fleet }) {
     ${job.state === "failed" && job.run_at && html`Attempt ${job.attempt} failed. The next one ${tense} due ${due}.`}
     ${job.state === "delayed" && html`It ${tense} due ${due}.`}
     ${job.state === "inactive" && !reason && (blocked ?? "No worker has started it yet.")}
-    ${reason?.includes("concurrency limit") && html`<${LimitUsage} job=${job} />`}
+    ${/(concurrency|rate) limit/.test(reason ?? "") && html`<${LimitUsage} job=${job} />`}
     ${reason === "circuit breaker" && html`<a href=${link("processes")}>See why it is open</a>`}
   <//>`;
 }

@@ -21,6 +21,9 @@ phone.addEventListener("change", () => narrow.set(phone.matches));
  */
 const urgency = ["failed", "running", "queued", "awaiting", "waiting", "cancelled", "succeeded", "skipped"];
 
+/** @param {GraphNode} node */
+const hasOpenFailure = ({ counts, handled = 0 }) => counts.failed > handled;
+
 /** @param {Record<string, number>} lengths */
 const inPixels = (lengths) => Object.fromEntries(Object.entries(lengths).map(([name, length]) => [name, `${length}px`]));
 
@@ -31,17 +34,18 @@ function NodeLink({ node, box, onGroup }) {
   const kind = typeOf(node);
   const place = node.signal ? kind : `${type} on ${process}`;
   const state = urgency.find((s) => presentStates(counts).includes(s)) ?? "waiting";
+  const isHandled = counts.failed > 0 && !hasOpenFailure(node);
   /** @param {string} subject */
   const details = (subject) => html`<small>${[conditions[node.when], subject, process].filter(Boolean).join(" · ")}</small>`;
-  const shared = { class: "node", style: inPixels(box), "data-tone": tones[state] };
+  const shared = { class: "node", style: inPixels(box), "data-tone": isHandled ? "amber" : tones[state] };
   if (!isGroup(node)) {
     return html`<a ...${shared} href=${link(page, { ...query, step: name })} title="${name}: ${place}">
-      <b>${name}</b>${details(kind)}<${WorkflowState} state=${state} />
+      <b>${name}</b>${details(kind)}<${WorkflowState} state=${state} handled=${isHandled} />
     </a>`;
   }
-  return html`<a ...${shared} href=${link(page, { id: query.id, process, type })} title="${place}: ${describeCounts(counts)}"
+  return html`<a ...${shared} href=${link(page, { id: query.id, process, type })} title="${place}: ${describeCounts(counts, isHandled)}"
     aria-current=${query.process === process && query.type === type} onClick=${() => setTimeout(onGroup)}>
-    <b>${kind}</b>${details(plural(counts.total, "step"))}<${StepProgress} counts=${counts} />
+    <b>${kind}</b>${details(plural(counts.total, "step"))}<${StepProgress} counts=${counts} isHandled=${isHandled} />
   </a>`;
 }
 
@@ -50,11 +54,12 @@ function Drawing({ dagre, nodes, edges, onGroup }) {
   const vertical = narrow.use();
   const shape = JSON.stringify([nodes.map((node) => [node.id, isGroup(node)]), edges]);
   const { width, height, boxes, lines } = useMemo(() => layOut(dagre, nodes, edges, vertical), [shape, vertical]);
+  const failed = nodes.findIndex(hasOpenFailure);
   const frame = useRef(/** @type {HTMLElement | null} */ (null));
   useLayoutEffect(() => {
-    const [view, first] = [/** @type {HTMLElement} */ (frame.current), boxes[0]];
-    view.scrollTo(first.left + (first.width - view.clientWidth) / 2, first.top + (first.height - view.clientHeight) / 2);
-  }, [vertical]);
+    const [view, box] = [/** @type {HTMLElement} */ (frame.current), boxes[Math.max(failed, 0)]];
+    view.scrollTo(box.left + (box.width - view.clientWidth) / 2, box.top + (box.height - view.clientHeight) / 2);
+  }, [vertical, failed < 0]);
   return html`
     <div class="graph" ref=${frame}><div style=${inPixels({ width, height })}>
       <svg width=${width} height=${height} aria-hidden="true">

@@ -5,11 +5,11 @@ import { withQuery } from "../lib/router.js";
 import { html } from "../lib/view.js";
 import { useSteps } from "../lib/workflow.js";
 import { Card, loaded, Time } from "./display.js";
-import { openForm, parseField } from "./form.js";
+import { JsonField, openForm, parseField } from "./form.js";
 import { table } from "./table.js";
 import { StepLink } from "./workflow-steps.js";
 
-/** @import { Resource } from "../lib/live.js" */
+/** @import { Resource } from "../lib/resource.js" */
 /** @import { Step, StepList, Workflow } from "../lib/types.js" */
 /** @import { Column } from "./table.js" */
 
@@ -23,7 +23,7 @@ function approve(id, step) {
   openForm({
     title: `Approve ${step}`,
     label: "Approve",
-    fields: html`<label>Result as JSON (optional)<textarea name="result" rows="3" spellcheck=${false} /></label>`,
+    fields: html`<${JsonField} name="result" label="Result as JSON (optional)" rows=${3} placeholder="" />`,
     async submit(fields) {
       const result = fields.result.trim() ? parseField(fields.result, "result") : undefined;
       await request("POST", path`workflows/${id}/signal`, { step, result });

@@ -14,12 +14,12 @@ export function WorkflowState({ state, stopping, stalled, awaiting, handled }) {
   return stopping && state === "running" ? html`<${Badge} state="Stopping" tone="amber" />` : html`<${Badge} state=${capitalize(state)} tone=${tones[state]} />`;
 }
 
-/** @param {{counts: StepCounts}} props The text repeats the bar, so that no state depends on colour. */
-export function StepProgress({ counts }) {
+/** @param {{counts: StepCounts, isHandled?: boolean}} props isHandled covers all failures. The text repeats the bar, so that no state depends on colour. */
+export function StepProgress({ counts, isHandled }) {
   return html`<span class="step-progress">
     <span class="bar" aria-hidden="true">
-      ${presentStates(counts).map((state) => html`<span key=${state} class=${state} data-tone=${tones[state]} style=${{ flexGrow: counts[state] }} />`)}
+      ${presentStates(counts).map((state) => html`<span key=${state} class=${state} data-tone=${isHandled && state === "failed" ? "amber" : tones[state]} style=${{ flexGrow: counts[state] }} />`)}
     </span>
-    <small>${describeCounts(counts) || "no steps"}</small>
+    <small>${describeCounts(counts, isHandled) || "no steps"}</small>
   </span>`;
 }

@@ -1,17 +1,18 @@
 // The list of a workflow's steps, and the dialog that shows one.
-import { path } from "../lib/api.js";
+import { path, request } from "../lib/api.js";
 import { capitalize, errorSummary, number, unknown } from "../lib/format.js";
 import { link, navigate, route, withQuery } from "../lib/router.js";
 import { html } from "../lib/view.js";
 import { conditions, elapsed, stepStates, typeOf, useSteps } from "../lib/workflow.js";
-import { Dialog } from "./actions.js";
+import { Action } from "./actions.js";
+import { confirmed, Dialog } from "./dialog.js";
 import { Empty, Facts, Json, loaded, Time } from "./display.js";
 import { Choice, Filters } from "./filters.js";
 import { Pager, table } from "./table.js";
 import { WorkflowState } from "./workflow-state.js";
 
-/** @import { Resource } from "../lib/live.js" */
-/** @import { GraphNode, Step, StepList, Workflow } from "../lib/types.js" */
+/** @import { Resource } from "../lib/resource.js" */
+/** @import { GraphNode, Info, Step, StepList, Workflow } from "../lib/types.js" */
 /** @import { Children } from "../lib/view.js" */
 /** @import { Column } from "./table.js" */
 
@@ -36,8 +37,14 @@ const columns = [
 /** @param {{workflow: Workflow, nodes: GraphNode[]}} props The nodes supply the filters' options. */
 export function StepTable({ workflow, nodes }) {
   const { state, process, type, cursor } = route.use().query;
+  const url = path`workflows/${workflow.id}/steps`;
   /** @type {Resource<StepList>} */
-  const page = useSteps(withQuery(path`workflows/${workflow.id}/steps`, { state, process, type, cursor, limit: "25" }), workflow);
+  const page = useSteps(withQuery(url, { state, process, type, cursor, limit: "25" }), workflow);
+  // The failed steps come first, wherever their place is among thousands.
+  const showsFailedFirst = workflow.counts.failed > 0 && !state && !cursor;
+  /** @type {Resource<StepList>} */
+  const failures = useSteps(showsFailedFirst ? withQuery(url, { state: "failed", process, type, limit: "25" }) : "", workflow);
+  const failed = failures.data?.steps.toSorted((a, b) => Number(a.handled ?? false) - Number(b.handled ?? false)) ?? [];
   return html`
     <header>
       <h2>Steps</h2>
@@ -48,7 +55,8 @@ export function StepTable({ workflow, nodes }) {
       <//>
     </header>
     ${loaded(page, ({ steps, next }) => {
-      if (steps.length) return table(steps, (step) => step.name, columns);
+      const rows = [...failed, ...steps.filter((step) => !failed.some(({ name }) => name === step.name))];
+      if (rows.length) return table(rows, (step) => step.name, columns);
       if (next) return html`<${Empty} icon="workflows" title="No match so far">The next page searches further steps.<//>`;
       return html`<${Empty} icon="workflows" title="No matching steps">Try a wider filter.<//>`;
     })}
@@ -85,11 +93,29 @@ function StepDetails({ step, tracking }) {
     ${step.result !== undefined && html`<h3>Result</h3><${Json} value=${step.result} />`}`;
 }
 
-/** @param {{workflow: Workflow, name: string, tracking: boolean}} props */
-export function StepDialog({ workflow, name, tracking }) {
+/** @param {{workflow: Workflow}} props */
+export function RetryButton({ workflow: { id, state, failed_step } }) {
+  async function retry() {
+    const effect = "Failed and cancelled steps run again, and skipped steps follow. Steps that have succeeded or that a fallback has replaced do not run again.";
+    if (!(await confirmed("Retry this workflow?", effect, "Retry"))) return;
+    await request("POST", path`workflows/${id}/retry`);
+    navigate(route.value.page, { ...route.value.query, step: "" }); // a step's dialog would cover the result
+    return "Retrying the workflow.";
+  }
+  const isRetryable = state === "running" ? failed_step != null : state !== "succeeded";
+  return isRetryable && html`<${Action} kind="primary" run=${retry}>Retry<//>`;
+}
+
+/** @param {Step} step */
+const runsInARetry = ({ state, handled }) => (state === "failed" && !handled) || state === "cancelled";
+
+/** @param {{workflow: Workflow, name: string, info: Info}} props */
+export function StepDialog({ workflow, name, info }) {
   /** @type {Resource<StepList>} */
   const page = useSteps(withQuery(path`workflows/${workflow.id}/steps`, { name, results: "true" }), workflow);
   return html`<${Dialog} title=${name} onClose=${() => navigate(route.value.page, { ...route.value.query, step: "" })}>
-    ${loaded(page, ({ steps }) => steps.map((step) => html`<${StepDetails} step=${step} tracking=${tracking} />`))}
+    ${loaded(page, ({ steps }) => steps.map((step) => html`
+      <${StepDetails} step=${step} tracking=${info.tracking} />
+      ${!info.read_only && runsInARetry(step) && html`<div class="row end"><${RetryButton} workflow=${workflow} /></div>`}`))}
   <//>`;
 }

@@ -1,4 +1,5 @@
 // The REST client. The token travels in a header, so other sites have no cookie to abuse.
+import { parseReply, requestText } from "./json.js";
 import { renewSession } from "./proxy.js";
 import { Store } from "./store.js";
 
@@ -11,6 +12,11 @@ const reconnectMs = 2000;
 
 /** Whether the server has asked for a token. */
 export const signedOut = new Store(false);
+
+/** Counts the changes of the token or its rights. Nothing that one session has loaded or opened outlasts it. */
+export const session = new Store(0);
+
+export const endSession = () => session.set(session.value + 1);
 
 /** What the token may do, once that is known. */
 export const rights = new Store(/** @type {Access | undefined} */ (undefined));
@@ -42,11 +48,13 @@ export function followSignInLink() {
   sessionStorage.setItem(tokenKey, token);
   history.replaceState(null, "", "#/");
   signedOut.set(false);
+  endSession();
 }
 
 export function signOut() {
   sessionStorage.removeItem(tokenKey);
   signedOut.set(true);
+  endSession();
 }
 
 /** A failed request. The status is 0 when the server did not answer. */
@@ -71,18 +79,6 @@ export function path(parts, ...values) {
 }
 
 /**
- * Parses JSON. Where the browser can, integers beyond 2^53 keep their digits.
- * @param {string} text
- */
-export function parseJSON(text) {
-  const raw = /** @type {{rawJSON?: (text: string) => unknown}} */ (JSON).rawJSON;
-  /** @type {(key: string, value: unknown, context?: {source: string}) => unknown} */
-  const revive = (_, value, context) =>
-    raw && context && Number.isInteger(value) && !Number.isSafeInteger(value) ? raw(context.source) : value;
-  return JSON.parse(text, revive);
-}
-
-/**
  * Moves an id to the query if it has a slash, which a proxy may decode and normalise, or if it is
  * "." or "..", which the browser would remove from the path.
  * @param {string} url relative to api/v1/
@@ -92,6 +88,14 @@ function proxySafe(url) {
   if (!match) return `api/v1/${url}`;
   const [, route, id, rest] = match;
   return `api/v1/${route}/-${rest}${rest.includes("?") ? "&" : "?"}id=${id}`;
+}
+
+/**
+ * @param {string} [method]
+ * @returns {never}
+ */
+function noAnswer(method = "GET") {
+  throw new ApiError(0, method === "GET" ? "The server cannot be reached." : "The server has not answered. Check whether the action has had its effect.");
 }
 
 /**
@@ -108,9 +112,7 @@ async function send(url, init) {
     if (sessionStorage.getItem(bearerKey)) headers.set("Authorization", `Bearer ${bytes}`);
   }
   headers.set("X-Consumer-Origin", location.origin);
-  const response = await fetch(proxySafe(url), { ...init, headers, redirect: "manual" }).catch(() => {
-    throw new ApiError(0, "The server cannot be reached.");
-  });
+  const response = await fetch(proxySafe(url), { ...init, headers, redirect: "manual" }).catch(() => noAnswer(init.method));
   const isSigningIn = await renewSession(response);
   if (isSigningIn || response.type === "opaqueredirect") throw new ApiError(0, "A proxy asks you to sign in again. Reload the page.");
   if (response.ok) return response;
@@ -129,24 +131,24 @@ async function send(url, init) {
  * Sends a request and returns the JSON response. It throws an ApiError.
  * @param {string} method
  * @param {string} url relative to api/v1/
- * @param {unknown} [body]
+ * @param {object} [body]
  * @param {AbortSignal} [signal]
  */
 export async function request(method, url, body, signal) {
-  const response = await send(url, { method, body: JSON.stringify(body), signal });
-  return parseJSON((await response.text()) || "null");
+  const response = await send(url, { method, body: body && requestText(body), signal });
+  return parseReply((await response.text().catch(() => noAnswer(method))) || "null");
 }
 
 /**
  * Posts a bulk action and passes on each line of its progress. It throws if the action ends early.
  * @param {string} url relative to api/v1/
- * @param {unknown} body
+ * @param {object} body
  * @param {AbortSignal} signal stops the action
  * @param {(line: any) => void} onLine
  */
 export async function requestLines(url, body, signal, onLine) {
   const ndjson = "application/x-ndjson";
-  const response = await send(url, { method: "POST", body: JSON.stringify(body), signal, headers: { Accept: `${ndjson}, application/json` } });
+  const response = await send(url, { method: "POST", body: requestText(body), signal, headers: { Accept: `${ndjson}, application/json` } });
   if (!response.headers.get("Content-Type")?.startsWith(ndjson)) return onLine(await response.json());
   /** @type {{finished?: boolean, error?: string}} */
   let last = {};

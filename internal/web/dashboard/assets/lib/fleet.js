@@ -1,6 +1,6 @@
 // Combines the brokers' statistics with the hosts' heartbeats.
 
-/** @import { Resource } from "./live.js" */
+/** @import { Resource } from "./resource.js" */
 /** @import { Fleet, HostProcess, ProcessStats } from "./types.js" */
 
 /**

@@ -6,6 +6,7 @@ export const unknown = "–";
 
 const full = new Intl.NumberFormat("en", { maximumFractionDigits: 1 });
 const small = new Intl.NumberFormat("en", { maximumSignificantDigits: 2 });
+const exact = new Intl.NumberFormat("en", { notation: "compact", maximumSignificantDigits: 6 });
 const short = new Intl.NumberFormat("en", { notation: "compact", maximumFractionDigits: 1 });
 
 /** @param {Figure} n */
@@ -28,10 +29,27 @@ export function duration(seconds) {
   if (seconds == null) return unknown;
   if (seconds > 0 && seconds < 0.0005) return "< 1 ms";
   if (seconds < 1) return `${Math.round(seconds * 1000)} ms`;
-  if (seconds < 60) return `${number(seconds)} s`;
+  if (seconds < 120) return `${number(seconds)} s`;
+  if (seconds < 600) return `${number(seconds / 60)} min`;
   if (seconds < 3600) return `${Math.round(seconds / 60)} min`;
   if (seconds < 2 * 86400) return `${number(seconds / 3600)} h`;
   return `${Math.round(seconds / 86400)} days`;
+}
+
+/**
+ * Formats the mark of an axis, which must not be rounded.
+ * @param {number} n
+ */
+export const exactNumber = (n) => exact.format(n);
+
+/**
+ * Formats the mark of an axis in the largest unit that needs no rounding.
+ * @param {number} seconds
+ */
+export function exactDuration(seconds) {
+  const ms = Math.round(seconds * 1e6) / 1000;
+  const [name, length] = Object.entries({ h: 3_600_000, min: 60_000, s: 1000 }).find(([, length]) => ms >= length && ms % (length / 10) === 0) ?? ["ms", 1];
+  return `${exact.format(ms / length)} ${name}`;
 }
 
 /**
@@ -46,6 +64,9 @@ export function relative(time) {
   if (seconds === 0) return "now";
   return seconds > 0 ? `in ${duration(seconds)}` : `${duration(-seconds)} ago`;
 }
+
+/** @param {Date} time */
+export const absolute = (time) => time.toLocaleString("en-GB", { dateStyle: "medium", timeStyle: "medium" });
 
 /** @param {string | number} time RFC 3339 or Unix milliseconds */
 export const clock = (time) => new Date(time).toLocaleTimeString("en-GB");
@@ -84,28 +105,4 @@ export function errorSummary(error = "") {
     .replace(/\n(?:\s+at |#\d+ |Stack trace:|[ #\dat]*…).*/g, "");
   const characters = [...cause];
   return characters.length > 100 ? [...characters.slice(0, 49), "…", ...characters.slice(-50)].join("") : cause;
-}
-
-// Indentation grows with the square of the depth, so deeper values stay on one line.
-const maxIndentedDepth = 32;
-
-/** @param {unknown} value */
-function isShallow(value) {
-  let level = [value];
-  for (let depth = 0; level.length && depth <= maxIndentedDepth; depth++) {
-    level = level.flatMap((item) => (item && typeof item === "object" ? Object.values(item) : []));
-  }
-  return !level.length;
-}
-
-/**
- * Returns a value as JSON, or "" for undefined.
- * @type {(value: unknown, options?: {indent?: boolean}) => string}
- */
-export function jsonText(value, { indent = true } = {}) {
-  try {
-    return JSON.stringify(value, null, indent && isShallow(value) ? 2 : 0) ?? "";
-  } catch {
-    return "This value is nested too deeply for the browser. The command line can show it.";
-  }
 }

@@ -1,26 +1,20 @@
-// Keeps pages up to date: the statistics stream, and resources that reload with it.
-import { request, stream } from "./api.js";
+// The statistics that the server streams, and the state of the connection.
+import { session, stream } from "./api.js";
+import { offline, useResource, visible } from "./resource.js";
 import { Store } from "./store.js";
-import { useEffect, useLayoutEffect, useRef, useState } from "./view.js";
+import { useLayoutEffect, useMemo, useState } from "./view.js";
 
-/** @import { ApiError } from "./api.js" */
-/** @import { Stats, Timeline } from "./types.js" */
+/** @import { Resource } from "./resource.js" */
+/** @import { Info, Stats, Timeline } from "./types.js" */
 
 const historyMs = 5 * 60_000;
 const maxGapMs = 15_000;
-const pollMs = 1000;
 const maxSilenceMs = 3000;
+const maxSampleAgeMs = 8000;
 
 /** Recent statistics, oldest first. */
 const samples = new Store(/** @type {Stats[]} */ ([]));
-export const connection = new Store(/** @type {"Connecting" | "Live" | "Offline"} */ ("Connecting"));
-
-const changes = new Store(0);
-const visible = new Store(!document.hidden);
-document.addEventListener("visibilitychange", () => visible.set(!document.hidden));
-
-/** Reloads every resource on the page. */
-export const refresh = () => changes.set(changes.value + 1);
+session.subscribe(() => samples.set([]));
 
 /** Returns the latest statistics of each process, or undefined before the first sample. */
 export const useProcesses = () => samples.use().at(-1)?.processes;
@@ -49,24 +43,18 @@ function addSample(sample) {
   // An empty sample keeps charts from drawing a line across the time that the tab was hidden or offline.
   if (now - Date.parse(recent.at(-1)?.at ?? sample.at) > maxGapMs) recent.push({ at: new Date(now - 1).toISOString(), processes: [] });
   samples.set([...recent, sample]);
-  connection.set("Live");
 }
 
-/** Fills `samples` and `connection`. It polls while the stream is refused, or is held in a buffer on the way. */
-export function useStatsStream() {
-  const [source] = useState({ streamedAt: Date.now(), polledAt: 0, polling: false });
-  async function poll() {
-    if (source.polling || !visible.value || Date.now() - source.streamedAt < maxSilenceMs) return;
-    source.polling = true;
-    try {
-      /** @type {Stats} */
-      const sample = await request("GET", "stats");
-      source.polledAt = Date.parse(sample.at);
-      addSample(sample);
-    } catch {
-      connection.set("Offline");
-    }
-    source.polling = false;
+/**
+ * Fills `samples`, and returns whether the latest is recent. It polls while the stream is refused, or is held in a buffer on the way.
+ * @returns {boolean | undefined} undefined before the first sample
+ */
+function useStatsStream() {
+  const [source] = useState({ streamedAt: Date.now(), polledAt: 0, receivedAt: 0 });
+  /** @param {Stats} sample */
+  function add(sample) {
+    source.receivedAt = Date.now();
+    addSample(sample);
   }
   /** @param {string} data */
   function receive(data) {
@@ -74,69 +62,36 @@ export function useStatsStream() {
     const sample = JSON.parse(data);
     if (Date.parse(sample.at) < source.polledAt) return; // a buffer has released old events
     source.streamedAt = Date.now();
-    addSample(sample);
+    add(sample);
   }
-  useStream("stats/stream", receive, () => {
-    source.streamedAt = 0;
-    poll();
-  });
-  useEffect(() => {
-    const timer = setInterval(poll, pollMs);
-    return () => clearInterval(timer);
-  }, []);
+  useStream("stats/stream", receive, () => (source.streamedAt = 0));
+  /** @type {Resource<Stats>} */
+  const { data: polled } = useResource(Date.now() - source.streamedAt > maxSilenceMs ? "stats" : "");
+  useLayoutEffect(() => {
+    if (!polled || Date.parse(polled.at) <= Date.parse(samples.value.at(-1)?.at ?? "")) return;
+    source.polledAt = Date.parse(polled.at);
+    add(polled);
+  }, [polled]);
+  const resumedAt = useMemo(Date.now, [visible.value, offline.use()]); // no sample is due while the tab is hidden or offline
+  return samples.use().length ? Date.now() - Math.max(source.receivedAt, resumedAt) < maxSampleAgeMs : undefined;
 }
 
 /**
- * Both fields are undefined while loading. After a failed reload, data is the last good response.
- * @template T
- * @typedef {{data?: T, error?: ApiError}} Resource
+ * Keeps in touch with the server. Its info needs no store, so only the server itself can fail to answer.
+ * @returns {{info: Resource<Info>, status: "Connecting" | "Live" | "Slow" | "Offline"}}
  */
-
-/**
- * Loads a URL, and reloads it on refresh(). At most one request runs at a time.
- * @template T
- * @param {string} url "" loads nothing
- * @param {(ageMs: number, tookMs: number) => boolean} [live] whether to reload with a statistics sample too, given the last request's age and duration
- * @returns {Resource<T>}
- */
-export function useResource(url, live = () => true) {
-  const [state, setState] = useState(/** @type {Resource<T> & {url?: string}} */ ({}));
-  const due = useRef(live);
-  due.current = live;
-  useEffect(() => {
-    if (!url) return;
-    const abort = new AbortController();
-    let startedAt = 0;
-    let tookMs = 0;
-    let loading = false;
-    let outdated = false;
-    async function load() {
-      outdated = loading;
-      if (loading) return;
-      loading = true;
-      startedAt = Date.now();
-      const result = await request("GET", url, undefined, abort.signal).then(
-        (data) => ({ data, error: undefined }),
-        (/** @type {ApiError} */ error) => ({ error }),
-      );
-      if (abort.signal.aborted) return;
-      tookMs = Date.now() - startedAt;
-      setState((old) => ({ ...(old.url === url && old), ...result, url }));
-      loading = false;
-      if (outdated) load();
-    }
-    load();
-    const stops = [changes.subscribe(load), samples.subscribe(() => !loading && due.current(Date.now() - startedAt, tookMs) && load()), () => abort.abort()];
-    return () => stops.forEach((stop) => stop());
-  }, [url]);
-  return state.url === url ? state : {};
+export function useServer() {
+  /** @type {Resource<Info>} */
+  const info = useResource("info", { isProbe: true });
+  const isLost = info.error != null;
+  useLayoutEffect(() => {
+    if (offline.value !== isLost) offline.set(isLost);
+  }, [isLost]);
+  const isCurrent = useStatsStream();
+  if (isLost) return { info, status: "Offline" };
+  if (isCurrent === undefined) return { info, status: "Connecting" };
+  return { info, status: isCurrent ? "Live" : "Slow" };
 }
-
-/**
- * Makes useResource reload at about this interval.
- * @type {(ms: number) => (ageMs: number) => boolean}
- */
-export const every = (ms) => (ageMs) => ageMs > ms - pollMs / 2;
 
 /**
  * Returns five minutes of samples. Those from before the page was opened come from the history.
@@ -146,7 +101,7 @@ export const every = (ms) => (ageMs) => ageMs > ms - pollMs / 2;
 export function useRecentSamples(hasHistory) {
   const live = samples.use();
   /** @type {Resource<Timeline>} */
-  const { data } = useResource(hasHistory ? "history?range=5m&process_points=true" : "", () => false);
+  const { data } = useResource(hasHistory ? "history?range=5m&process_points=true" : "", { everyMs: Infinity });
   const [first, last] = [live.at(0), live.at(-1)];
   if (!data || !first || !last) return live;
   const shown = data.processes.filter((p) => last.processes.some(({ process }) => process === p.process));

@@ -1,5 +1,5 @@
 // Routes live in the URL fragment, so the dashboard works under any path prefix.
-import { followSignInLink } from "./api.js";
+import { followSignInLink, session } from "./api.js";
 import { restoreRoute } from "./proxy.js";
 import { Store } from "./store.js";
 
@@ -17,6 +17,17 @@ addEventListener("hashchange", () => {
   followSignInLink(); // a link that is opened in the dashboard's own tab loads no page
   route.set(current());
 });
+
+let visit = new AbortController();
+for (const store of [route, session]) {
+  store.subscribe(() => {
+    visit.abort();
+    visit = new AbortController();
+  });
+}
+
+/** Returns a signal that aborts when the user leaves the present page, or the session ends. */
+export const thisVisit = () => visit.signal;
 
 /**
  * Appends the non-empty values of a query to a path.

@@ -1,11 +1,12 @@
 // The parts of the REST API's responses that the dashboard reads.
 
 /** @import { Figure } from "./format.js" */
+/** @import { JsonText } from "./json.js" */
 
 /**
- * @typedef {{read_only: boolean, notifies: boolean, tracking: boolean, tracking_down: boolean, fleet: "all_hosts" | "host" | "off", fleet_reason?: string, access: Access, can_publish?: boolean, can_signal?: boolean}} Info
+ * @typedef {{read_only: boolean, notifies: boolean, tracking: boolean, tracking_down: boolean, tracking_outage?: "all" | "some" | "none", fleet: "all_hosts" | "host" | "off", fleet_reason?: string, access: Access, can_publish?: boolean, can_signal?: boolean}} Info
  * @typedef {{token?: string, scopes: string[], processes?: string[], types?: string[], show?: string[]}} Access
- * @typedef {{info: Info, query: import("./router.js").Query, fleet: import("./live.js").Resource<Fleet>}} PageProps
+ * @typedef {{info: Info, query: import("./router.js").Query, fleet: import("./resource.js").Resource<Fleet>}} PageProps
  * @typedef {{at: string, scope?: string, processes: ProcessStats[]}} Stats
  * @typedef {{type: string, kind: string, processes: string[]}} Handler
  * @typedef {{name: string, url: string}} Transport
@@ -40,8 +41,8 @@
 /**
  * @typedef {{
  *   id: string, process: string, type: string, state: string, priority: number,
- *   payload?: unknown, meta?: Record<string, unknown>, origin?: object, checkpoint?: unknown, result?: unknown,
- *   progress: {done: number, total: number, percent: number, data?: unknown},
+ *   payload?: JsonText, meta?: JsonText, origin?: JsonText, checkpoint?: JsonText, result?: JsonText,
+ *   progress: {done: number, total: number, percent: number, data?: JsonText},
  *   attempt: number, max_attempts: number, attempts: Attempt[] | null,
  *   error?: string, reason?: string, cancelled?: boolean,
  *   created_at: string, run_at?: string, started_at?: string, finished_at?: string,
@@ -50,15 +51,15 @@
 
 /**
  * @typedef {{
- *   id: string, type: string, reason: string, error: string, at: number,
- *   unreadable?: string, job?: {payload?: unknown}, raw?: string,
+ *   id: string, ref?: string, type: string, reason: string, error: string, at: number,
+ *   unreadable?: string, job?: JsonText, payload_text?: string, raw?: string,
  * }} DeadLetter
  */
 
 /**
  * @typedef {{
  *   name: string, cron?: string, every?: string, timezone?: string, process: string, type: string,
- *   next_run: string, last_run?: string, last_job_id?: string, payload: unknown, meta?: object,
+ *   next_run: string, last_run?: string, last_job_id?: string, payload?: JsonText, meta?: JsonText,
  *   missed: string, source: "config" | "runtime", paused: boolean, shadowed?: boolean, error?: string,
  *   state: "active" | "paused" | "overdue" | "failing" | "shadowed" | "unknown", last_job_error?: string,
  *   dropped?: {ticks: number, at_least?: boolean, first: string, last: string, cause: string},
@@ -115,7 +116,8 @@
  *   since?: string, probe_at?: string, probing?: boolean, until?: string, job_id?: string, warning?: string,
  * }} Breaker
  * @typedef {{items: Breaker[], processes: BreakerSetting[]}} BreakerList
- * @typedef {{process: string, limit: number, by?: string, keys: {key: string, running: number, waiting: number, postponed: number}[]}} Limit
+ * @typedef {{key: string, limit: number, per_seconds?: number, own: boolean, running?: number, waiting: number, postponed: number}} KeyUsage
+ * @typedef {{process: string, kind: "concurrency" | "rate", limit: number, per_seconds?: number, by?: string, own_keys?: number, keys: KeyUsage[]}} Limit
  * @typedef {{
  *   done?: number, count?: number, skipped?: number, failed?: number, left?: number,
  *   detail?: string, states?: Record<string, number>, incomplete?: boolean, kept?: string[],
@@ -133,11 +135,11 @@
  * @typedef {{
  *   name: string, process: string, type: string, job_id: string, when: string, state: StepState,
  *   needs?: string[], need_count?: number, added_by?: string,
- *   attempt?: number, reason?: string, error?: string, result?: unknown, started_at?: string, finished_at?: string,
+ *   attempt?: number, reason?: string, error?: string, result?: JsonText, started_at?: string, finished_at?: string,
  *   handled?: boolean, signal?: boolean, timeout_at?: string, signalled_at?: string, sender?: string,
  * }} Step
  * @typedef {{steps: Step[], next?: string}} StepList
- * @typedef {{id: number, name: string, process: string, type: string, when: string, counts: StepCounts, signal?: boolean}} GraphNode
+ * @typedef {{id: number, name: string, process: string, type: string, when: string, counts: StepCounts, handled?: number, signal?: boolean}} GraphNode
  * @typedef {{from: number, to: number, added?: boolean}} GraphEdge
  * @typedef {{nodes: GraphNode[], edges: GraphEdge[], omitted?: number}} Graph
  */

@@ -50,14 +50,18 @@ const template = htm.bind(element);
 export const html = (strings, ...values) => isolate(template(strings, ...values), true);
 
 /**
- * Makes a submit handler that passes the form's fields to a function.
+ * Makes a submit handler that passes the form's fields to a function. It trims the one-line fields first, so that a
+ * required one cannot be only spaces.
  * @param {(fields: Record<string, string>) => unknown} use
  * @returns {(event: Event) => void}
  */
 export function withFields(use) {
   return (event) => {
     event.preventDefault();
-    const data = new FormData(/** @type {HTMLFormElement} */ (event.currentTarget));
-    use(Object.fromEntries([...data].map(([name, value]) => [name, String(value)])));
+    const form = /** @type {HTMLFormElement} */ (event.currentTarget);
+    for (const input of form.querySelectorAll("input")) {
+      if (input.value !== input.value.trim()) input.value = input.value.trim();
+    }
+    if (form.reportValidity()) use(Object.fromEntries([...new FormData(form)].map(([name, value]) => [name, String(value)])));
   };
 }

@@ -1,13 +1,9 @@
 // Facts about workflows that several pages show, and the loading of their steps.
 import { duration, number } from "./format.js";
-import { useResource } from "./live.js";
-import { useRef } from "./view.js";
+import { useResource } from "./resource.js";
 
-/** @import { Resource } from "./live.js" */
+/** @import { Resource } from "./resource.js" */
 /** @import { StepCounts, StepState, Workflow } from "./types.js" */
-
-/** The time between two reads of a workflow's steps, as a multiple of the response time. */
-const pauseFactor = 10;
 
 /**
  * The colour of each state, in the order of a progress bar.
@@ -31,29 +27,19 @@ export const typeOf = ({ type, signal }) => (signal ? "signal" : type);
 /** @param {StepCounts} counts */
 export const presentStates = (counts) => stepStates.filter((state) => counts[state] > 0);
 
-/** @param {StepCounts} counts */
-export const describeCounts = (counts) => presentStates(counts).map((state) => `${number(counts[state])}\u00a0${state}`).join(", ");
+/** @type {(counts: StepCounts, isHandled?: boolean) => string} isHandled covers all failures. */
+export const describeCounts = (counts, isHandled) =>
+  presentStates(counts).map((state) => `${number(counts[state])}\u00a0${isHandled && state === "failed" ? "handled" : state}`).join(", ");
 
 /** @type {(from?: string, to?: string) => string} Without an end, it counts until now. */
 export const elapsed = (from, to) => duration(from ? Math.max((to ? Date.parse(to) : Date.now()) - Date.parse(from), 0) / 1000 : null);
 
 /**
- * Loads a route that may read every step of a workflow. It reloads less often the longer that takes,
- * and after the workflow's end only if its status changes.
+ * Loads a route that may read every step of a workflow. After the workflow's end, it reloads only if the status changes.
  * @template T
  * @param {string} url
  * @param {Workflow} workflow
  * @returns {Resource<T>}
  */
-export function useSteps(url, { state, counts, finished_at }) {
-  const version = JSON.stringify([counts, finished_at]);
-  const requested = useRef(version);
-  /** @type {Resource<T>} */
-  const resource = useResource(url, (ageMs, tookMs) => {
-    const outdated = state === "running" || requested.current !== version || resource.error != null;
-    if (!outdated || ageMs < pauseFactor * tookMs) return false;
-    requested.current = version;
-    return true;
-  });
-  return resource;
-}
+export const useSteps = (url, { state, counts, finished_at }) =>
+  useResource(url, { isCostly: true, everyMs: state === "running" ? 1000 : Infinity, version: JSON.stringify([counts, finished_at]) });

@@ -1,14 +1,14 @@
 import { Alert, Badge, Empty, loaded, Note, PageHeader, Time } from "../components/display.js";
 import { Filters, Search, Tabs } from "../components/filters.js";
-import { Pager, rowsInUse, table } from "../components/table.js";
+import { Pager, table } from "../components/table.js";
 import { hidesContents } from "../lib/api.js";
 import { number } from "../lib/format.js";
-import { every, useResource } from "../lib/live.js";
+import { useResource } from "../lib/resource.js";
 import { withQuery } from "../lib/router.js";
 import { html } from "../lib/view.js";
 
 /** @import { Column } from "../components/table.js" */
-/** @import { Resource } from "../lib/live.js" */
+/** @import { Resource } from "../lib/resource.js" */
 /** @import { Page, PageProps } from "../lib/types.js" */
 
 /**
@@ -27,7 +27,7 @@ import { html } from "../lib/view.js";
  * @property {number} [requests]
  */
 
-const reloadDue = every(5000);
+const reloadMs = 5000;
 
 const tabs = [
   { value: "change", label: "Changes", meaning: "What operators have changed, newest first." },
@@ -46,7 +46,7 @@ function caller({ caller: c, outcome }) {
 
 /** @param {Entry} entry */
 function details({ target = {}, error }) {
-  return html`${Object.entries(target).map(([name, value]) => html`<div key=${name}><span class="muted">${name}</span> <code>${value}</code></div>`)}
+  return html`${Object.entries(target).map(([name, value]) => html`<div key=${name}><span class="muted">${name}</span> <code>${String(value)}</code></div>`)}
     ${error && html`<span class="clamp error" title=${error}>${error}</span>`}`;
 }
 
@@ -71,7 +71,7 @@ const columns = [
 /** @param {PageProps} props */
 export function AuditPage({ info, query: { kind = "change", q, cursor } }) {
   /** @type {Resource<Page<Entry> & {shared: boolean, error?: string}>} */
-  const page = useResource(withQuery("audit", { kind, q, cursor, limit: "25" }), (ageMs) => reloadDue(ageMs) && !rowsInUse());
+  const page = useResource(withQuery("audit", { kind, q, cursor, limit: "25" }), { everyMs: reloadMs, rows: ({ items }) => items.map((e) => e.id) });
   const { data } = page;
   return html`
     <${PageHeader} title="Audit trail" subtitle=${tabs.find((tab) => tab.value === kind)?.meaning} />

@@ -1,16 +1,17 @@
 import { Action } from "../components/actions.js";
 import { runBulk } from "../components/bulk.js";
-import { Alert, Empty, loaded, Note, PageHeader, Time } from "../components/display.js";
+import { Alert, Empty, loaded, Note, PageHeader, ReadAt, Time } from "../components/display.js";
 import { Choice, Filters, Search } from "../components/filters.js";
 import { table } from "../components/table.js";
-import { hidesContents, path, rights } from "../lib/api.js";
+import { path } from "../lib/api.js";
 import { capitalize, number, plural, unknown } from "../lib/format.js";
-import { refresh, useProcesses, useResource } from "../lib/live.js";
+import { useProcesses } from "../lib/live.js";
+import { useResource } from "../lib/resource.js";
 import { link, withQuery } from "../lib/router.js";
 import { html } from "../lib/view.js";
 
 /** @import { Column } from "../components/table.js" */
-/** @import { Resource } from "../lib/live.js" */
+/** @import { Resource } from "../lib/resource.js" */
 /** @import { FailureGroup, FailureReport, PageProps } from "../lib/types.js" */
 
 const maxShown = 100;
@@ -30,10 +31,17 @@ function replay({ id: cause, process, type, cause: text }, tracking) {
 }
 
 /** @type {(page: string, group: FailureGroup, count: number, state?: string) => import("../lib/view.js").Children} */
-const countLink = (page, { id, process, type }, count, state) => {
-  const group = hidesContents(rights.value) ? { type } : { cause: id };
-  return count ? html`<a href=${link(page, { process, ...group, state })}>${number(count)}</a>` : number(count);
-};
+const countLink = (page, { id: cause, process }, count, state) =>
+  (count ? html`<a href=${link(page, { process, cause, state })}>${number(count)}</a>` : number(count));
+
+/** @param {FailureGroup} group A retry that is due is among the ready jobs. */
+function retrying(group) {
+  const { failing, due = 0 } = group;
+  return html`${countLink("jobs", group, failing - due, "failed")}${due > 0 && html`<small>and ${countLink("jobs", group, due, "inactive")} due</small>`}`;
+}
+
+/** @param {FailureGroup} group */
+const keyOf = ({ process, id }) => `${process} ${id}`;
 
 /** @param {Pick<PageProps, "info" | "query"> & {report: FailureReport}} props */
 function Groups({ info, query, report }) {
@@ -48,7 +56,7 @@ function Groups({ info, query, report }) {
   const columns = [
     { name: "Job type", kind: "title", cell: (g) => html`${g.type || "Unreadable messages"}<small>${g.process}</small>` },
     { name: "Cause", kind: "text", cell: (g) => html`<span class="clamp" title=${g.example_error}>${g.cause || unknown}</span>` },
-    { name: "Retrying", kind: "number", cell: (g) => (report.tracking ? countLink("jobs", g, g.failing, g.due ? undefined : "failed") : unknown) },
+    { name: "Retrying", kind: "number", cell: (g) => (report.tracking ? retrying(g) : unknown) },
     { name: "Dead", kind: "number", cell: (g) => countLink("dead-letters", g, g.dead) },
     { name: "First", cell: (g) => html`<${Time} at=${g.first_at} />` },
     { name: "Last", cell: (g) => html`<${Time} at=${g.last_at} />` },
@@ -59,22 +67,25 @@ function Groups({ info, query, report }) {
   const shown = groups.slice(0, maxShown);
   return html`
     <header><span class="muted">${shown.length < report.total_groups && `${shown.length} of `}${plural(report.total_groups, "group")}, largest first</span></header>
-    ${table(shown, (g) => `${g.process} ${g.id}`, columns)}`;
+    ${table(shown, keyOf, columns)}`;
 }
 
 /** @param {PageProps} props */
 export function FailuresPage({ info, query }) {
-  // The report reads all dead letters, so it does not repeat with every sample.
+  const processes = useProcesses();
+  // The report reads all dead letters, so it follows the counts instead of the clock.
   /** @type {Resource<FailureReport>} */
-  const report = useResource(withQuery("failures", { process: query.process, limit: "1000" }), () => false);
+  const report = useResource(withQuery("failures", { process: query.process, limit: "1000" }), {
+    everyMs: 60_000, isCostly: true, version: processes?.map((p) => [p.dead, p.retrying]).join(), rows: ({ groups }) => groups.map(keyOf),
+  });
   return html`
-    <${PageHeader} title="Failures" subtitle="Retrying and dead jobs, grouped by type and cause."><button onClick=${refresh}>Refresh</button><//>
+    <${PageHeader} title="Failures" subtitle="Retrying and dead jobs, grouped by type and cause."><${ReadAt} loadedAt=${report.loadedAt} /><//>
     ${!info.tracking && html`<${Note} title="Only dead letters are counted.">Retrying jobs need job tracking.<//>`}
     ${report.data?.processes.map((p) => p.warnings?.length && html`
       <${Alert} tone="amber" title="The counts of ${p.process} are too low.">${capitalize(p.warnings.join("; "))}.<//>`)}
     <${Filters}>
       <${Search} name="q" label="Search type or cause" />
-      <${Choice} name="process" label="Process" options=${useProcesses()?.map((p) => p.process)} />
+      <${Choice} name="process" label="Process" options=${processes?.map((p) => p.process)} />
     <//>
     <section class="card failures">${loaded(report, (data) => html`<${Groups} info=${info} query=${query} report=${data} />`)}</section>`;
 }

@@ -1,18 +1,19 @@
-import { backlogSeries, Chart } from "../components/chart.js";
+import { Chart } from "../components/chart.js";
 import { Card, Empty, loaded, PageHeader, Tiles } from "../components/display.js";
 import { Choice, Filters, Tabs } from "../components/filters.js";
 import { ScopeNote } from "../components/process.js";
 import { table } from "../components/table.js";
 import { capitalize, duration, number } from "../lib/format.js";
-import { every, useProcesses, useResource } from "../lib/live.js";
+import { useProcesses } from "../lib/live.js";
+import { useResource } from "../lib/resource.js";
 import { link, withQuery } from "../lib/router.js";
 import { html } from "../lib/view.js";
 
 /** @import { Series } from "../components/chart.js" */
 /** @import { Column } from "../components/table.js" */
-/** @import { Resource } from "../lib/live.js" */
+/** @import { Resource } from "../lib/resource.js" */
 /** @import { Query } from "../lib/router.js" */
-/** @import { Figures, PageProps, Timeline } from "../lib/types.js" */
+/** @import { Figures, PageProps, Timeline, TimelinePoint } from "../lib/types.js" */
 
 const reloadMs = 10_000;
 const otherType = "(other)";
@@ -31,7 +32,13 @@ const failures = [
   { label: "Failed attempts", color: "amber", value: (/** @type {Figures} */ f) => f.failure_rate * 60 },
   { label: "Dead", color: "red", value: (/** @type {Figures} */ f) => perMinute(f, f.dead) },
 ];
-const backlog = backlogSeries((point) => [point]);
+// These peaks cannot be added, because one job can be part of each at different times.
+/** @type {Series[]} */
+const backlog = [
+  { label: "Ready", color: "accent", value: (/** @type {TimelinePoint} */ p) => p.ready },
+  { label: "In workers", color: "blue", value: (/** @type {TimelinePoint} */ p) => p.in_flight },
+  { label: "Delayed or retrying", color: "amber", value: (/** @type {TimelinePoint} */ p) => p.delayed },
+];
 
 /** @type {(kind: "wait" | "run") => Series[]} */
 const percentiles = (kind) => [
@@ -67,8 +74,8 @@ function Report({ timeline: { total, points, processes, types = [] }, query }) {
     <div class="columns">
       <${Chart} title="Jobs per minute" points=${points} summary=${total} summaryLabel="Mean" series=${throughput} minTop=${0.1} />
       <${Chart} title="Failures per minute" points=${points} summary=${total} summaryLabel="Mean" series=${failures} minTop=${0.1} />
-      <${Chart} title="Wait time" points=${points} summary=${total} summaryLabel="Whole period" series=${percentiles("wait")} format=${duration} minTop=${0.01} />
-      <${Chart} title="Run time" points=${points} summary=${total} summaryLabel="Whole period" series=${percentiles("run")} format=${duration} minTop=${0.01} />
+      <${Chart} title="Wait time" points=${points} summary=${total} summaryLabel="Whole period" series=${percentiles("wait")} isDuration minTop=${0.01} />
+      <${Chart} title="Run time" points=${points} summary=${total} summaryLabel="Whole period" series=${percentiles("run")} isDuration minTop=${0.01} />
     </div>
     ${!query.type && html`<${Chart} title="Peak backlog" points=${points} summary=${points.findLast((p) => p.ready != null)} summaryLabel="Latest" series=${backlog} />`}
     <${Card} title="By process">${table(processes, (p) => p.process, [
@@ -86,7 +93,7 @@ function Report({ timeline: { total, points, processes, types = [] }, query }) {
 function History({ info, query }) {
   const { range = "1h", process, type } = query;
   /** @type {Resource<Timeline>} */
-  const timeline = useResource(withQuery("history", { range, process, type, by_type: "true" }), every(reloadMs));
+  const timeline = useResource(withQuery("history", { range, process, type, by_type: "true" }), { everyMs: reloadMs });
   return html`
     <${ScopeNote} info=${info} subject="The history ends with a restart and covers" />
     <${Tabs} name="range" current=${range} tabs=${ranges} />

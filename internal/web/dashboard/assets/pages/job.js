@@ -1,16 +1,20 @@
-import { Action, confirmed } from "../components/actions.js";
-import { Alert, Badge, Card, Facts, JobState, Json, loaded, PageHeader, Time } from "../components/display.js";
+import { Action } from "../components/actions.js";
+import { editDeadJob } from "../components/dead-letter.js";
+import { confirmed } from "../components/dialog.js";
+import { Alert, Badge, Card, Facts, JobState, Json, loaded, PageHeader, Payload, Time } from "../components/display.js";
 import { openForm } from "../components/form.js";
 import { WaitReason } from "../components/wait-reason.js";
 import { path, request } from "../lib/api.js";
 import { allHosts } from "../lib/fleet.js";
-import { clock, duration, number, unknown } from "../lib/format.js";
+import { clock, duration, errorSummary, number, unknown } from "../lib/format.js";
 import { attemptCount, isFinished, isScheduled, isWaiting, priorities, stateLabel } from "../lib/job.js";
-import { refresh, useResource, useStream } from "../lib/live.js";
+import { useStream } from "../lib/live.js";
+import { refresh, useResource } from "../lib/resource.js";
 import { link, navigate, withQuery } from "../lib/router.js";
 import { html } from "../lib/view.js";
 
-/** @import { Resource } from "../lib/live.js" */
+/** @import { Resource } from "../lib/resource.js" */
+/** @import { JsonText } from "../lib/json.js" */
 /** @import { Attempt, Job, LogLine, PageProps } from "../lib/types.js" */
 
 /** @type {(job: {id: string, process?: string}, suffix?: string) => string} */
@@ -61,7 +65,8 @@ function Controls({ job }) {
   return html`
     ${isScheduled(job) && html`<${Action} key="now" run=${retry}>Run now<//>`}
     ${isWaiting(job) && html`<button key="reschedule" onClick=${() => reschedule(job)}>Reschedule</button>`}
-    ${isFinished(job) ? html`<${Action} run=${retry}>Run again<//>` : html`<${Action} run=${cancel}>Cancel job<//>`}
+    ${isFinished(job) ? html`<${Action} key="again" run=${retry}>Run again<//>` : html`<${Action} key="cancel" run=${cancel}>Cancel job<//>`}
+    ${job.state === "dead" && html`<${Action} key="edit" run=${() => editDeadJob(job)}>Edit payload<//>`}
     ${job.checkpoint !== undefined && (isFinished(job) || isScheduled(job)) && html`<${Action} key="over" run=${startOver}>Start over<//>`}
     <${Action} key="delete" kind="danger" run=${remove}>Remove<//>`;
 }
@@ -81,9 +86,10 @@ function ProgressRing({ job: { state, progress } }) {
 
 /** @param {Job} job */
 function workflowLink(job) {
-  const { workflowId: id, workflowStep: step } = job.meta ?? {};
-  if (typeof id !== "string") return;
-  return html`<a href=${link("workflow", { id })}>${id}</a>${typeof step === "string" && html`<small>step ${step}</small>`}`;
+  const meta = job.meta?.members();
+  const [id, step] = [meta?.workflowId?.string(), meta?.workflowStep?.string()];
+  if (!id) return;
+  return html`<a href=${link("workflow", { id })}>${id}</a>${step && html`<small>step ${step}</small>`}`;
 }
 
 /** @param {{job: Job}} props */
@@ -142,7 +148,7 @@ function Log({ job }) {
     lines.length ? html`<pre class="log" role="log" tabindex="0"><span>${lines.map(row)}</span></pre>` : html`<p class="muted">No log lines.</p>`);
 }
 
-/** @param {{title: string, value: unknown}} props */
+/** @param {{title: string, value?: JsonText}} props */
 function ValueCard({ title, value }) {
   return value !== undefined && html`<${Card} title=${title}><${Json} value=${value} /><//>`;
 }
@@ -151,22 +157,24 @@ function ValueCard({ title, value }) {
 function JobDetails({ job, fleet, readOnly }) {
   return html`
     <${PageHeader} title=${job.type} subtitle=${html`<code>${job.id}</code>`}>${!readOnly && html`<${Controls} job=${job} />`}<//>
-    ${job.state === "dead" && html`<${Alert} title="Failed permanently.">${job.error}<//>`}
+    ${job.state === "dead" && html`<${Alert} title="Failed permanently.">${errorSummary(job.error)}<//>`}
     ${isWaiting(job) && html`<${WaitReason} job=${job} fleet=${fleet} />`}
     <${Summary} job=${job} />
     <div class="columns">
       <div class="stack">
+        ${job.state === "dead" && job.error && job.error !== job.attempts?.at(-1)?.error && html`
+          <${Card} title="Error"><pre class="error" tabindex="0">${job.error}</pre><//>`}
         <${Card} title="Attempts">
           ${job.attempts?.length ? html`<ol class="timeline">${job.attempts.map((a) => attemptItem(a, fleet))}</ol>` : html`<p class="muted">The job has not run.</p>`}
         <//>
         <${Card} title="Log"><${Log} job=${job} /><//>
       </div>
       <div class="stack">
-        <${Card} title="Payload">${job.payload ? html`<${Json} value=${job.payload} />` : html`<p class="muted">The payload is not stored.</p>`}<//>
+        <${Card} title="Payload"><${Payload} payload=${job.payload} /><//>
         <${ValueCard} title="Result" value=${job.result} />
         <${ValueCard} title="Checkpoint" value=${job.checkpoint} />
         <${ValueCard} title="Progress data" value=${job.progress.data} />
-        <${ValueCard} title="Meta" value=${Object.keys(job.meta ?? {}).length ? job.meta : undefined} />
+        <${ValueCard} title="Meta" value=${job.meta?.text === "{}" ? undefined : job.meta} />
         <${ValueCard} title="Origin" value=${job.origin} />
       </div>
     </div>`;
@@ -180,5 +188,5 @@ export function JobPage({ info, fleet, query: { id = "", process } }) {
   if (job.error?.status === 404) {
     return html`<${PageHeader} title="Job not found" subtitle="It was deleted, its retention period ended, or it was never tracked." />`;
   }
-  return loaded(job, (data) => html`<${JobDetails} job=${data} fleet=${fleet} readOnly=${info.read_only} />`);
+  return loaded(job, (data) => html`<${JobDetails} key=${`${data.process} ${data.id}`} job=${data} fleet=${fleet} readOnly=${info.read_only} />`);
 }

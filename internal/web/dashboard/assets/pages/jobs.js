@@ -1,19 +1,20 @@
 import { Action, perform } from "../components/actions.js";
 import { emptyQueue, runBulk } from "../components/bulk.js";
-import { Empty, JobState, loaded, Note, PageHeader, Time } from "../components/display.js";
+import { Empty, isHidden, JobState, loaded, Note, PageHeader, Time } from "../components/display.js";
 import { asBody, CauseFilter, Choice, ContentSearch, Filters, Tabs, Where } from "../components/filters.js";
 import { openForm, SelectField } from "../components/form.js";
 import { NewJob } from "../components/new-job.js";
-import { checkboxes, Pager, rowsInUse, table } from "../components/table.js";
+import { checkboxes, Pager, table } from "../components/table.js";
 import { hidesContents } from "../lib/api.js";
-import { duration, errorSummary, jsonText, plural, sum } from "../lib/format.js";
+import { duration, errorSummary, plural, sum } from "../lib/format.js";
 import { attemptCount, isScheduled, isWaiting, priorities, stateLabel, states } from "../lib/job.js";
-import { useProcesses, useResource } from "../lib/live.js";
+import { useProcesses } from "../lib/live.js";
+import { useResource } from "../lib/resource.js";
 import { link, navigate, withQuery } from "../lib/router.js";
 import { html, useState } from "../lib/view.js";
 
 /** @import { Column } from "../components/table.js" */
-/** @import { Resource } from "../lib/live.js" */
+/** @import { Resource } from "../lib/resource.js" */
 /** @import { Query } from "../lib/router.js" */
 /** @import { Job, Page, PageProps } from "../lib/types.js" */
 
@@ -25,7 +26,8 @@ function details(job) {
   if (job.state === "active" && total) return html`<progress max="100" value=${percent} aria-label="Progress" />${percent}%`;
   if (job.reason && isWaiting(job) && job.state !== "failed") return html`<span class="clamp">Waits: ${job.reason}</span>`;
   if (job.error && job.state !== "complete") return html`<span class="clamp error">${errorSummary(job.error)}</span>`;
-  return html`<code class="clamp muted">${jsonText(job.payload, { indent: false }).slice(0, 200)}</code>`;
+  if (isHidden(job.payload)) return html`<span class="muted">Payload hidden</span>`;
+  return html`<code class="clamp muted">${job.payload?.text.slice(0, 200)}</code>`;
 }
 
 /** @param {Job} job */
@@ -95,12 +97,15 @@ function Rows({ jobs, filter, isWhole, readOnly }) {
     ${table(jobs, keyOf, [checkboxes(jobs, keyOf, selected.map(keyOf), setChecked), ...columns])}`;
 }
 
+/** @param {Query} filter The server has to read jobs for a search. */
+const isSearch = ({ q, where, priority, cause }) => Boolean(q || where || priority || cause);
+
 /** @param {{query: Query, readOnly: boolean}} props */
 function JobList({ query: { state, process, type, priority, q, where, cause, cursor }, readOnly }) {
   const filter = { state, process, type, priority, q, where, cause };
-  const scans = Boolean(q || where || priority || cause); // too expensive to repeat every second
+  const scans = isSearch(filter);
   /** @type {Resource<Page<Job> & {unchecked?: number}>} */
-  const page = useResource(withQuery("jobs", { ...filter, cursor, limit: String(pageSize) }), () => !scans && !rowsInUse());
+  const page = useResource(withQuery("jobs", { ...filter, cursor, limit: String(pageSize) }), { isCostly: scans, rows: ({ items }) => items.map(keyOf) });
   const { items: shown = [], next_cursor: next, unchecked = 0 } = page.data ?? {};
   return html`
   ${unchecked > 0 && html`<${Note} title=${`${plural(unchecked, "job")} could not be compared.`}>The payload or meta is not stored.<//>`}
@@ -127,16 +132,18 @@ const chooseQueue = (processes, selected) => openForm({
 
 /** @param {{query: Query, processes?: string[], readOnly: boolean, allProcesses: boolean}} props */
 function TrackedJobs({ query, processes, readOnly, allProcesses }) {
-  /** @type {Resource<Record<string, number>>} */
-  const { data: counts = {} } = useResource(withQuery("job-counts", { process: query.process, type: query.type }));
+  const { process, type, priority, q, where, cause } = query;
+  /** @type {Resource<Record<string, number> & {incomplete?: boolean}>} */
+  const { data, error } = useResource(withQuery("job-counts", { process, type, priority, q, where, cause }), { isCostly: isSearch(query) });
+  const counts = error ? undefined : data;
   /** @type {Resource<string[]>} */
-  const types = useResource(allProcesses ? "job-types" : "");
+  const types = useResource(allProcesses ? "job-types" : "", { everyMs: 2000 });
   const tabs = [
-    { value: "", label: "All", count: sum(Object.values(counts)) },
-    ...Object.keys(states).map((state) => ({ value: state, label: stateLabel(state), count: counts[state] })),
+    { value: "", label: "All", count: sum(Object.keys(states).map((state) => counts?.[state])) },
+    ...Object.keys(states).map((state) => ({ value: state, label: stateLabel(state), count: counts?.[state] })),
   ];
   return html`
-    <${Tabs} name="state" current=${query.state ?? ""} tabs=${tabs} />
+    <${Tabs} name="state" current=${query.state ?? ""} tabs=${tabs} atLeast=${counts?.incomplete} />
     <${Filters} folds=${["where", "process", "type", "priority"]}>
       <${ContentSearch} name="q" label="Search id, payload, meta or error" />
       <${Where} />
@@ -152,7 +159,7 @@ function TrackedJobs({ query, processes, readOnly, allProcesses }) {
 const openByID = () => openForm({
   title: "Open a job",
   label: "Open",
-  fields: html`<label>Job id<input name="id" required autofocus /></label>`,
+  fields: html`<label>Job id<input name="id" required autofocus autocapitalize="off" /></label>`,
   submit: async ({ id }) => void navigate("job", { id }),
 });
 
@@ -164,7 +171,7 @@ export function JobsPage({ info, query }) {
     <${PageHeader} title="Jobs" subtitle=${meaning ?? "Jobs of all hosts."}>
       ${!info.read_only && processes && html`<button onClick=${() => chooseQueue(processes, query.process)}>Empty a queue</button>`}
       ${hidesContents(info.access) && info.tracking && html`<button onClick=${openByID}>Open by id</button>`}
-      ${info.can_publish && processes && html`<${NewJob} processes=${processes} tracking=${info.tracking} />`}
+      ${info.can_publish && processes && html`<${NewJob} processes=${processes} tracking=${info.tracking} filter=${query} />`}
     <//>
     ${info.tracking ? html`<${TrackedJobs} query=${query} processes=${processes} readOnly=${info.read_only} allProcesses=${!info.access.processes} />` : html`
       <section class="card"><${Empty} icon="jobs" title="Job tracking is off">

@@ -7,7 +7,7 @@ import { html, useState, withFields } from "../lib/view.js";
 export function LoginPage() {
   const [error, setError] = useState("");
   const submit = withFields(({ token }) =>
-    signIn(token.trim()).catch((/** @type {ApiError} */ e) => setError(e.status === 401 ? "The token is not correct." : e.message)));
+    signIn(token).catch((/** @type {ApiError} */ e) => setError(e.status === 401 ? "The token is not correct." : e.message)));
   return html`<main class="login">
     <form class="card form" onSubmit=${submit}>
       <h1 class="brand"><img src="assets/logo.svg" alt="" />Sign in to consumer</h1>

@@ -1,4 +1,4 @@
-import { backlogSeries, Chart, Sparkline } from "../components/chart.js";
+import { Chart, Sparkline } from "../components/chart.js";
 import { Card, Loading, PageHeader, Tiles } from "../components/display.js";
 import { Problems } from "../components/problems.js";
 import { ProcessState, ScopeNote } from "../components/process.js";
@@ -22,7 +22,11 @@ const finished = (p) => (p?.rate == null ? null : Math.max(p.rate - (p.dead_rate
 /** @type {(figure: (p: ProcessStats) => number | null) => (sample: Stats) => number | null} */
 const total = (figure) => (sample) => sum(sample.processes.map(figure));
 
-const backlog = backlogSeries((/** @type {Stats} */ sample) => sample.processes);
+// Brokers do not tell the states within one of these series apart.
+const backlog = [
+  { label: "Ready or running", color: "accent", value: total((p) => sum([p.ready, p.in_flight])) },
+  { label: "Delayed or retrying", color: "amber", value: total((p) => p.delayed ?? null) },
+];
 const throughput = [
   { label: "Finished", color: "green", value: total(finished) },
   { label: "Failed attempts", color: "red", value: total((p) => p.failure_rate ?? null) },

@@ -1,19 +1,24 @@
-import { Action, confirmed } from "../components/actions.js";
+import { Action } from "../components/actions.js";
+import { confirmed } from "../components/dialog.js";
 import { Alert, Badge, Empty, loaded, PageHeader, Time } from "../components/display.js";
 import { Choice, Filters, Search } from "../components/filters.js";
 import { JsonField, openForm, parseField, SelectField } from "../components/form.js";
 import { Pager, table } from "../components/table.js";
 import { path, request } from "../lib/api.js";
 import { unknown } from "../lib/format.js";
-import { useProcesses, useResource } from "../lib/live.js";
+import { useProcesses } from "../lib/live.js";
+import { useResource } from "../lib/resource.js";
 import { link, withQuery } from "../lib/router.js";
 import { html } from "../lib/view.js";
 
 /** @import { Column } from "../components/table.js" */
-/** @import { Resource } from "../lib/live.js" */
+/** @import { Resource } from "../lib/resource.js" */
 /** @import { Page, PageProps, Schedule } from "../lib/types.js" */
 
 const stateTones = { active: "green", paused: "amber", shadowed: "amber", overdue: "red", failing: "red", unknown: "muted" };
+
+/** @param {Schedule} s */
+const keyOf = (s) => `${s.source} ${s.name}`;
 
 /**
  * Shortens a duration such as 1h0m0s to 1h.
@@ -21,16 +26,20 @@ const stateTones = { active: "green", paused: "amber", shadowed: "amber", overdu
  */
 const interval = (s) => s.every?.replace(/(?<=[hm])0[ms]/g, "");
 
-/** @param {Schedule} s */
-async function run({ name }) {
-  const { job_id } = await request("POST", path`schedules/${name}/run`);
-  return `Published job ${job_id}.`;
+/**
+ * @param {Schedule} s
+ * @param {boolean} tracking
+ */
+async function run({ name, process }, tracking) {
+  const { job_id: id } = await request("POST", path`schedules/${name}/run`);
+  return html`Published job ${tracking ? html`<a href=${link("job", { id, process })}>${id}</a>` : id}.`;
 }
 
 /** @param {Schedule} s */
 async function togglePause({ name, paused }) {
-  await request("POST", path`schedules/${name}/${paused ? "resume" : "pause"}`);
-  return `${paused ? "Resumed" : "Paused"} ${name}.`;
+  /** @type {Schedule} */
+  const changed = await request("POST", path`schedules/${name}/${paused ? "resume" : "pause"}`);
+  return `${changed.paused ? "Paused" : "Resumed"} ${name}.`;
 }
 
 /** @param {Schedule} s */
@@ -58,20 +67,20 @@ const edit = (processes, s) => openForm({
       <label>Time zone of cron<input name="timezone" placeholder="UTC" defaultValue=${s?.timezone === "UTC" ? "" : s?.timezone} /></label>
       <${SelectField} name="missed" label="Missed runs" options=${["latest", "all", "skip"]} selected=${s?.missed} />
     </div>
-    <${JsonField} name="payload" label="Payload" rows=${4} value=${s?.payload} />
-    <${JsonField} name="meta" label="Meta" rows=${2} value=${s?.meta} />`,
+    <${JsonField} name="payload" label="Payload" rows=${4} text=${s?.payload?.text} />
+    <${JsonField} name="meta" label="Meta" rows=${2} text=${s?.meta?.text} />`,
   async submit({ payload, meta, ...fields }) {
     const body = { ...fields, payload: parseField(payload, "payload"), meta: parseField(meta, "meta") };
-    const { name } = await (s ? request("PUT", path`schedules/${s.name}`, body) : request("POST", "schedules", body));
+    const { name } = await (s ? request("PUT", path`schedules/${s.name}?must_exist=true`, body) : request("POST", "schedules", body));
     return `Saved ${name}.`;
   },
 });
 
-/** @param {{schedule: Schedule, processes: string[]}} props */
-function Controls({ schedule: s, processes }) {
+/** @param {{schedule: Schedule, processes: string[], tracking: boolean}} props */
+function Controls({ schedule: s, processes, tracking }) {
   return html`<div class="row">
     ${!s.shadowed && html`
-      <${Action} run=${() => run(s)}>Run now<//>
+      <${Action} run=${() => run(s, tracking)}>Run now<//>
       <${Action} run=${() => togglePause(s)}>${s.paused ? "Resume" : "Pause"}<//>
       ${s.source === "runtime" && html`<button onClick=${() => edit(processes, s)}>Edit</button>`}`}
     ${s.source === "runtime" && html`<${Action} kind="danger" run=${() => remove(s)}>Delete<//>`}
@@ -95,12 +104,14 @@ function title(s) {
 /** @param {PageProps} props */
 export function SchedulesPage({ info, query: { q, process, source, state, cursor } }) {
   /** @type {Resource<Page<Schedule> & {error?: string}>} */
-  const schedules = useResource(withQuery("schedules", { q, process, source, state, cursor, limit: "25" }), () => !(q || process || state));
+  const schedules = useResource(withQuery("schedules", { q, process, source, state, cursor, limit: "25" }), {
+    isCostly: Boolean(q || process || state), rows: ({ items }) => items.map(keyOf),
+  });
   const processes = useProcesses()?.map((p) => p.process);
   /** @param {Schedule} s */
   function lastRun(s) {
     const time = html`<${Time} at=${s.last_run} />`;
-    return info.tracking && s.last_job_id ? html`<a href=${link("job", { id: s.last_job_id })}>${time}</a>` : time;
+    return info.tracking && s.last_job_id ? html`<a href=${link("job", { id: s.last_job_id, process: s.process })}>${time}</a>` : time;
   }
   /** @type {Column<Schedule>[]} */
   const columns = [
@@ -112,7 +123,7 @@ export function SchedulesPage({ info, query: { q, process, source, state, cursor
     { name: "Last run", cell: lastRun },
     { name: "Next run", cell: (s) => (s.paused || s.shadowed ? unknown : html`<${Time} at=${s.next_run} />`) },
   ];
-  if (!info.read_only) columns.push({ name: "Actions", kind: "buttons", cell: (s) => html`<${Controls} schedule=${s} processes=${processes ?? []} />` });
+  if (!info.read_only) columns.push({ name: "Actions", kind: "buttons", cell: (s) => html`<${Controls} schedule=${s} processes=${processes ?? []} tracking=${info.tracking} />` });
   return html`
     <${PageHeader} title="Schedules" subtitle="Jobs that are published periodically. Schedules from the config can only be paused.">
       ${!info.read_only && processes && html`<button class="primary" onClick=${() => edit(processes)}>New schedule</button>`}
@@ -126,7 +137,7 @@ export function SchedulesPage({ info, query: { q, process, source, state, cursor
     <//>
     <section class="card">
       ${loaded(schedules, ({ items, next_cursor }) => {
-        if (items.length) return table(items, (s) => `${s.source} ${s.name}`, columns);
+        if (items.length) return table(items, keyOf, columns);
         if (next_cursor) return html`<${Empty} icon="schedules" title="No match so far">The next page searches further schedules.<//>`;
         if (q || process || source || state || cursor) return html`<${Empty} icon="schedules" title="No matching schedules">Try a wider filter.<//>`;
         return html`<${Empty} icon="schedules" title="No schedules">Create one, or add a <code>schedules:</code> section to the configuration.<//>`;

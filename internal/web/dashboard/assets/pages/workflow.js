@@ -1,20 +1,22 @@
-import { Action, confirmed } from "../components/actions.js";
+import { Action } from "../components/actions.js";
+import { confirmed } from "../components/dialog.js";
 import { Alert, Card, Facts, loaded, Note, PageHeader, Time } from "../components/display.js";
 import { WorkflowGraph } from "../components/workflow-graph.js";
 import { AwaitingSteps } from "../components/workflow-signals.js";
 import { StepProgress, WorkflowState } from "../components/workflow-state.js";
-import { StepDialog, StepLink, StepTable } from "../components/workflow-steps.js";
+import { RetryButton, StepDialog, StepLink, StepTable } from "../components/workflow-steps.js";
 import { path, request } from "../lib/api.js";
 import { capitalize, errorSummary, number } from "../lib/format.js";
-import { useResource } from "../lib/live.js";
+import { useResource } from "../lib/resource.js";
 import { html, useEffect, useRef } from "../lib/view.js";
 import { elapsed, useSteps } from "../lib/workflow.js";
 
-/** @import { Resource } from "../lib/live.js" */
+/** @import { Resource } from "../lib/resource.js" */
 /** @import { Graph, PageProps, Workflow } from "../lib/types.js" */
 
 /** @param {{workflow: Workflow}} props */
-function Controls({ workflow: { id, state, stopping, failed_step } }) {
+function Controls({ workflow }) {
+  const { id, state, stopping } = workflow;
   async function cancel() {
     const effect = "Queued steps are cancelled and running steps are asked to stop. Steps marked always or on failure then run.";
     if (!(await confirmed("Cancel this workflow?", effect, "Cancel workflow"))) return;
@@ -27,16 +29,9 @@ function Controls({ workflow: { id, state, stopping, failed_step } }) {
     await request("POST", path`workflows/${id}/cancel`, { force: true });
     return "Cancelled the workflow.";
   }
-  async function retry() {
-    const effect = "Failed and cancelled steps run again, and skipped steps follow. Steps that have succeeded or that a fallback has replaced do not run again.";
-    if (!(await confirmed("Retry this workflow?", effect, "Retry"))) return;
-    await request("POST", path`workflows/${id}/retry`);
-    return "Retrying the workflow.";
-  }
   const running = state === "running";
-  const retryable = running ? failed_step != null : state !== "succeeded";
   return html`
-    ${retryable && html`<${Action} key="retry" kind="primary" run=${retry}>Retry<//>`}
+    <${RetryButton} workflow=${workflow} />
     ${running && !stopping && html`<${Action} key="cancel" run=${cancel}>Cancel workflow<//>`}
     ${running && html`<${Action} key="force" kind="danger" run=${forceCancel}>Force cancel<//>`}`;
 }
@@ -77,7 +72,7 @@ function Summary({ workflow: w }) {
         [running ? "Times out" : "Expires"]: html`<${Time} at=${w.expires_at} />`,
         Trace: w.trace_id && html`<code>${w.trace_id}</code>`,
       }} />
-      <${StepProgress} counts=${w.counts} />
+      <${StepProgress} counts=${w.counts} isHandled=${w.state === "succeeded"} />
     </section>`;
 }
 
@@ -105,7 +100,7 @@ function WorkflowDetails({ workflow, info, query }) {
     ${workflow.counts.awaiting > 0 && html`<${AwaitingSteps} workflow=${workflow} canSignal=${info.can_signal} />`}
     <${Card} title="Graph" aside=${legend}>${loaded(graph, (data) => html`<${WorkflowGraph} graph=${data} onGroup=${showSteps} />`)}<//>
     <section class="card steps" ref=${steps} tabindex="-1" aria-label="Steps"><${StepTable} workflow=${workflow} nodes=${graph.data?.nodes ?? []} /></section>
-    ${query.step && html`<${StepDialog} workflow=${workflow} name=${query.step} tracking=${info.tracking} />`}`;
+    ${query.step && html`<${StepDialog} workflow=${workflow} name=${query.step} info=${info} />`}`;
 }
 
 /** @param {PageProps} props */

@@ -1,15 +1,15 @@
 import { Empty, loaded, PageHeader, Time } from "../components/display.js";
 import { Filters, Search, Tabs } from "../components/filters.js";
-import { Pager, rowsInUse, table } from "../components/table.js";
+import { Pager, table } from "../components/table.js";
 import { StepProgress, WorkflowState } from "../components/workflow-state.js";
 import { capitalize, errorSummary, sum } from "../lib/format.js";
-import { useResource } from "../lib/live.js";
+import { useResource } from "../lib/resource.js";
 import { link, withQuery } from "../lib/router.js";
 import { html } from "../lib/view.js";
 import { elapsed } from "../lib/workflow.js";
 
 /** @import { Column } from "../components/table.js" */
-/** @import { Resource } from "../lib/live.js" */
+/** @import { Resource } from "../lib/resource.js" */
 /** @import { Query } from "../lib/router.js" */
 /** @import { PageProps, Workflow, WorkflowList } from "../lib/types.js" */
 
@@ -22,7 +22,7 @@ const Problem = ({ text }) => (text ? html`<span class="clamp error">${errorSumm
 const columns = [
   { name: "Workflow", kind: "title", cell: ({ id, name }) => html`<a href=${link("workflow", { id })}>${name || id}</a>${name && html`<small><code>${id}</code></small>`}` },
   { name: "State", cell: (w) => html`<${WorkflowState} state=${w.state} stopping=${w.stopping} stalled=${w.stalled} awaiting=${w.counts.awaiting} />` },
-  { name: "Steps", kind: "text", cell: (w) => html`<${StepProgress} counts=${w.counts} /><${Problem} text=${w.stalled || w.error} />` },
+  { name: "Steps", kind: "text", cell: (w) => html`<${StepProgress} counts=${w.counts} isHandled=${w.state === "succeeded"} /><${Problem} text=${w.stalled || w.error} />` },
   { name: "Duration", kind: "number", cell: (w) => elapsed(w.created_at, w.finished_at) },
   { name: "Created", kind: "number", cell: (w) => html`<${Time} at=${w.created_at} />` },
 ];
@@ -38,8 +38,9 @@ function List({ page, query: { state = "", q, cursor } }) {
   if (awaiting || state === "awaiting") tabs.push({ value: "awaiting", label: "Awaiting signal", count: awaiting });
   const stalled = page.data?.stalled;
   if (stalled || state === "stalled") tabs.push({ value: "stalled", label: "Stalled", count: stalled });
+  // The totals are those of all workflows, so a search shows none.
   return html`
-    <${Tabs} name="state" current=${state} tabs=${tabs} />
+    <${Tabs} name="state" current=${state} tabs=${q ? tabs.map(({ value, label }) => ({ value, label })) : tabs} />
     <${Filters}><${Search} name="q" label="Search id or name" /><//>
     <section class="card workflows">
       ${loaded(page, ({ workflows, next }) => {
@@ -58,7 +59,9 @@ function List({ page, query: { state = "", q, cursor } }) {
 export function WorkflowsPage({ query }) {
   const filter = query.state === "stalled" || query.state === "awaiting" ? { [query.state]: "true" } : { state: query.state };
   /** @type {Resource<WorkflowList>} */
-  const page = useResource(withQuery("workflows", { ...filter, q: query.q, cursor: query.cursor, limit: "25" }), () => !query.q && !rowsInUse());
+  const page = useResource(withQuery("workflows", { ...filter, q: query.q, cursor: query.cursor, limit: "25" }), {
+    isCostly: Boolean(query.q), rows: ({ workflows }) => workflows.map((w) => w.id),
+  });
   return html`
     <${PageHeader} title="Workflows" subtitle="Graphs of jobs, newest first." />
     ${page.error?.status === 422 && !query.state ? html`
