@@ -53,13 +53,14 @@ lint() {
 }
 
 browser_tests() {
-	local redis
-	redis=$(scripts/brokers.sh redis)
+	local brokers
+	brokers=$(scripts/brokers.sh env)
+	eval "$brokers"
 	# chromedp also finds Google Chrome, and fails if there is no browser at all.
 	[ -n "${CONSUMER_TEST_CHROMIUM:-}" ] || scripts/brokers.sh chromium >&2 || say "looking for Google Chrome instead"
 	scripts/brokers.sh nginx >&2 || say "the nginx tests will be skipped"
 	scripts/brokers.sh oauth2-proxy >&2 || say "the oauth2-proxy test will be skipped"
-	PATH=$redis:$PWD/.build/bin:$PATH CONSUMER_REQUIRE_BROKERS=redis,browser CONSUMER_TEST_AXE=$tools/node_modules/axe-core/axe.min.js \
+	PATH=$PWD/.build/bin:$PATH CONSUMER_REQUIRE_BROKERS=$CONSUMER_REQUIRE_BROKERS,browser CONSUMER_TEST_AXE=$tools/node_modules/axe-core/axe.min.js \
 		go -C integration/browser test -vet=off -count=1 ./...
 }
 

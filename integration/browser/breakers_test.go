@@ -24,7 +24,6 @@ func (b browser) testBreakers(t *testing.T) {
 	p.see("td", "Set by an operator: <b>maintenance</b>")
 	s.Await("/api/v1/breakers", `{"items":[{"key":"mail","state":"open"}]}`)
 
-	s.Call("POST /api/v1/jobs", `{"id":"held","type":"mail"}`, http.StatusCreated)
 	s.Call("POST /api/v1/jobs", `{"type":"sms","payload":{"retry":"HTTP 503"}}`, http.StatusCreated)
 	p.see("td", "Jobs keep failing: HTTP 503")
 	p.checkAccessibility("breakers")
@@ -34,10 +33,12 @@ func (b browser) testBreakers(t *testing.T) {
 	// This job's error is a text of its payload, which a problem leaves out.
 	p.see(".problems .alert", `The circuit breaker of process play for "sms" has been open`)
 	p.checkAccessibility("breakers-overview-phone")
-	s.AwaitState("held", "inactive")
 
 	p.visit("processes")
 	p.see("td", "maintenance")
+	// A job that has been held for long is postponed, and does not return at once.
+	s.Call("POST /api/v1/jobs", `{"id":"held","type":"mail"}`, http.StatusCreated)
+	s.Await("/api/v1/jobs/held", `{"state":"inactive","reason":"circuit breaker"}`)
 	p.eval(`[...document.querySelectorAll("tr")].find((row) => row.textContent.includes("maintenance")).querySelector("button").focus(); ""`)
 	p.do(chromedp.KeyEvent("\r"))
 	s.AwaitState("held", "complete")

@@ -18,7 +18,7 @@ import (
 	"github.com/goconsumer/consumer/internal/testenv/testserver"
 )
 
-// browser is the one headless Chromium of all dashboard tests.
+// browser is a headless Chromium with one tab. The tests mostly wait, so several groups of them run at once, each in its own.
 type browser struct {
 	ctx context.Context
 	axe string // the source of axe-core
@@ -26,6 +26,7 @@ type browser struct {
 
 func startBrowser(t *testing.T) browser {
 	testenv.NotShort(t)
+	t.Parallel()
 	axe, err := os.ReadFile(os.Getenv("CONSUMER_TEST_AXE"))
 	if err != nil {
 		testserver.Missing(t, "browser", "the browser tests need Chromium and axe-core: run make test-browser")
@@ -166,6 +167,25 @@ func (p page) reload() {
 func (p page) press(selector, text string) {
 	p.t.Helper()
 	p.keys(selector, text, "\r")
+}
+
+// doubleClick clicks twice with the mouse, and waits for the result of the first click in between. It returns when no action runs.
+func (p page) doubleClick(selector, text, result string) {
+	p.t.Helper()
+	p.keys(selector, text, "")
+	center := webtest.Decode[[2]float64](p.t, p.eval(`((box) => JSON.stringify([box.x + box.width / 2, box.y + box.height / 2]))(document.activeElement.getBoundingClientRect())`))
+	p.do(chromedp.MouseClickXY(center[0], center[1]))
+	p.until(result)
+	const isIdle = `!document.querySelector("[aria-disabled=true]")`
+	p.until(isIdle)
+	p.do(chromedp.MouseClickXY(center[0], center[1], chromedp.ClickCount(2)))
+	p.until(isIdle)
+}
+
+// seeOnScreen waits until an element is within the window.
+func (p page) seeOnScreen(selector, text string) {
+	p.t.Helper()
+	p.until(`((box) => box && box.top >= 0 && box.bottom <= innerHeight && box.left >= 0 && box.right <= innerWidth)(` + element(selector, text) + `?.getBoundingClientRect())`)
 }
 
 // checkAccessibility fails on a serious axe-core violation or horizontal overflow. If

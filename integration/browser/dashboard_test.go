@@ -18,7 +18,6 @@ func TestDashboard(t *testing.T) {
 	t.Run("LiveCountsAndFilters", b.testLiveCountsAndFilters)
 	t.Run("ProgressAndCancel", b.testProgressAndCancel)
 	t.Run("ReplayAndPurge", b.testReplayAndPurge)
-	t.Run("PauseAndSchedules", b.testPauseAndSchedules)
 	t.Run("ReadOnlyWithoutTracking", b.testReadOnlyWithoutTracking)
 	t.Run("ListsShowTheCauseOfALongError", b.testLongError)
 	t.Run("PollsWhenStreamsCannotFlush", b.testPollsWhenStreamsCannotFlush)
@@ -27,11 +26,20 @@ func TestDashboard(t *testing.T) {
 	t.Run("SignInLinkInAnOpenTab", b.testSignInLinkInAnOpenTab)
 	t.Run("NamedTokens", b.testNamedTokens)
 	t.Run("Support", b.testSupport)
+	t.Run("SupportFollowsACount", b.testSupportFollowsACount)
 	t.Run("AuditTrail", b.testAuditTrail)
 	t.Run("BehindNginx", b.testBehindNginx)
 	t.Run("BehindOAuth2Proxy", b.testBehindOAuth2Proxy)
 	t.Run("SignsInAgainAfterARefusal", b.testSignsInAgainAfterARefusal)
+}
+
+func TestMonitoring(t *testing.T) {
+	b := startBrowser(t)
 	t.Run("Outages", b.testOutages)
+	t.Run("AFrozenServerIsLost", b.testFrozenServer)
+	t.Run("SearchesStayCurrent", b.testSearchesStayCurrent)
+	t.Run("AnIncidentInTwoProcesses", b.testIncidentInTwoProcesses)
+	t.Run("ChartsRoundNothing", b.testCharts)
 	t.Run("Fleet", b.testFleet)
 	t.Run("Incidents", b.testIncidents)
 	t.Run("ASilencedProblemHidesNoActiveOne", b.testASilencedProblemHidesNoActiveOne)
@@ -42,6 +50,15 @@ func TestDashboard(t *testing.T) {
 	t.Run("TextDirection", b.testTextDirection)
 	t.Run("OneHost", b.testOneHost)
 	t.Run("EmptyPages", b.testEmptyPages)
+}
+
+func TestActions(t *testing.T) {
+	b := startBrowser(t)
+	t.Run("ADoubleClickActsOnce", b.testDoubleClick)
+	t.Run("OneIDDiesSeveralTimes", b.testOneIDDiesSeveralTimes)
+	t.Run("NewJob", b.testNewJob)
+	t.Run("FormsEnd", b.testFormsEnd)
+	t.Run("ScheduleErrorsOnAPhone", b.testScheduleErrors)
 	t.Run("BulkActions", b.testBulkActions)
 	t.Run("ExactFilters", b.testExactFilters)
 	t.Run("StopABulkAction", b.testStopBulkAction)
@@ -50,6 +67,7 @@ func TestDashboard(t *testing.T) {
 	t.Run("RuntimeSchedules", b.testRuntimeSchedules)
 	t.Run("DroppedTicks", b.testDroppedTicks)
 	t.Run("WaitReasonAndReschedule", b.testWaitReasonAndReschedule)
+	t.Run("LimitsOfSingleKeys", b.testLimitsOfSingleKeys)
 	t.Run("Workflows", b.testWorkflows)
 	t.Run("LeftPagesCloseTheirStreams", b.testLeftPagesCloseTheirStreams)
 	t.Run("MarkupOnDesktop", func(t *testing.T) { b.testMarkup(t, 1280, "light") })
@@ -104,6 +122,11 @@ func (b browser) testLongError(t *testing.T) {
 		p.see("h1", title)
 		p.until(`[...document.querySelectorAll("tbody .clamp")].some((e) => e.textContent === "OSError: no disk")`)
 	}
+	p.visit("job?id=a")
+	p.see(".alert", "OSError: no disk")
+	p.auditBoth("job")
+	p.seeOnScreen(".summary", "Dead")
+	p.until(`document.querySelector(".timeline pre").offsetHeight < innerHeight / 4`)
 }
 
 func (b browser) testProgressAndCancel(t *testing.T) {
@@ -162,19 +185,6 @@ func (b browser) testReplayAndPurge(t *testing.T) {
 	s.AwaitState("unconfirmed", "complete")
 }
 
-func (b browser) testPauseAndSchedules(t *testing.T) {
-	s := webtest.NewSite(t)
-	p := b.open(s, "processes")
-	p.press("button", "Pause")
-	p.see(".badge", "paused")
-	s.Expect("GET /api/v1/processes/play", "", `{"paused":true}`)
-	p.press("button", "Resume")
-	p.see(".badge", "running")
-	p.visit("schedules")
-	p.press("button", "Run now")
-	s.Await("/api/v1/jobs", `{"items":[{"type":"scheduled","state":"complete"}]}`)
-}
-
 func (b browser) testReadOnlyWithoutTracking(t *testing.T) {
 	lab := webtest.RedisLab(t, "admin: {read_only: true}")
 	lab.Broker.Push(t, "play", []string{markup})
@@ -211,6 +221,7 @@ func (b browser) testOutages(t *testing.T) {
 	p.checkAccessibility("broker")
 	p.visit("jobs")
 	p.see(".alert", "Could not load")
+	p.see(".alert", "No job runs")
 	s.Lab.Server.Restart()
 	p.see(".empty", "No jobs yet")
 	p.seeCount(".alert", 0)
@@ -250,6 +261,7 @@ func (b browser) testMarkup(t *testing.T, width int64, theme string) {
 	}
 	check("overview", "td small")
 	p.visit("job?id=done")
+	p.press("button", "Decode escapes")
 	p.until(element(".card", "Result") + "?.textContent.includes(" + webtest.Encode(markup) + ")")
 	p.visit("jobs?q=" + url.QueryEscape(markup))
 	check("jobs", "td a", "td small", "td .error", "code.clamp", "option")

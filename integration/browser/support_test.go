@@ -41,3 +41,34 @@ func (b browser) testSupport(t *testing.T) {
 	p.see("main", "Why it waits")
 	s.Expect("GET /api/v1/audit?kind=refused", "", `{"items":[]}`)
 }
+
+func (b browser) testSupportFollowsACount(t *testing.T) {
+	s := webtest.CustomerSite(t, e2e.Open(t, "Redis"), webtest.PlainQueues, "")
+	for id, cause := range map[string]string{"a": "no disk", "b": "no disk", "c": "no disk", "d": "no disk", "e": "bounced"} {
+		publish(s, id, `{"fail":"`+cause+`"}`)
+	}
+	publish(s, "f", `{"retry":"bounced"}`)
+	publish(s, "g", `{"retry":"busy"}`)
+	s.Await("/api/v1/failures", `{"groups":[{"dead":4},{"dead":1,"failing":1},{"failing":1}]}`)
+	p := b.open(s, "failures")
+	p.signIn("support")
+	p.press("[data-label=Dead] a", "4")
+	p.see(".card header", "4 shown")
+	p.visit("failures")
+	p.press("[data-label=Dead] a", "1")
+	p.see("tbody tr:only-child code", "e")
+	p.visit("dead-letters?process=play")
+	p.see(".card header", "5 shown")
+	p.keys("[name=id]", "", " c \r")
+	p.see("tbody tr:only-child code", "c")
+	p.press("td button", "mail")
+	p.see("dialog", "The payload is hidden")
+	p.visit("failures")
+	p.press("[data-label=Retrying] a", "1")
+	p.see(".tabs a", "Retrying 1")
+	p.see("tbody tr:only-child", "Retrying")
+	p.press("button", "Open by id")
+	p.keys("dialog [name=id]", "", " f \r")
+	p.see(".card", "The payload is hidden")
+	p.auditBoth("job")
+}

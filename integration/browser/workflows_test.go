@@ -19,6 +19,7 @@ import (
 func (b browser) testWorkflows(t *testing.T) {
 	t.Run("FanOut", b.testWorkflowFanOut)
 	t.Run("MarkupOnPhone", b.testWorkflowMarkup)
+	t.Run("OpensAtItsFailedStep", b.testWorkflowFailure)
 	t.Run("Signals", b.testWorkflowSignals)
 	t.Run("Stalled", b.testStalledWorkflow)
 	t.Run("Unavailable", b.testWorkflowsUnavailable)
@@ -137,11 +138,43 @@ func (b browser) testWorkflowMarkup(t *testing.T) {
 	p.see(".alert a:focus", "")
 	p.seeCount("dialog", 0)
 	p.openStep(".node", first)
+	p.press("dialog button", "Decode escapes")
 	p.see("dialog pre .string", markup)
 	p.press("dialog dd a", "wf_")
 	p.press(".summary a", markup)
 	p.see(".workflow-summary .badge", "Failed")
 	p.seeCount(".injected", 0)
+}
+
+// testWorkflowFailure has the last of 40 like steps fail, at the end of a chain that is longer than the screen.
+func (b browser) testWorkflowFailure(t *testing.T) {
+	s := webtest.StartSite(t, webtest.RedisLab(t, "state: {transport: redis}"), admin.HandlerOptions{})
+	steps := object{"stage-0": playStep("stage", webtest.Script{})}
+	for i := 1; i < 10; i++ {
+		steps[fmt.Sprint("stage-", i)] = playStep("stage", webtest.Script{}, fmt.Sprint("stage-", i-1))
+	}
+	for i := range 39 {
+		steps[fmt.Sprintf("part-%02d", i)] = playStep("part", webtest.Script{}, "stage-9")
+	}
+	steps["part-39"] = playStep("part", webtest.Script{Fail: "no disk"}, "stage-9")
+	submitWorkflow(s, "w", "import", steps)
+	s.Await("/api/v1/workflows/w", `{"state":"failed"}`)
+	p := b.open(s, "workflow?id=w")
+	p.seeOnScreen(".node[data-tone=red]", "40 steps")
+	p.auditBoth("graph")
+	p.seeOnScreen(".node[data-tone=red]", "40 steps")
+	p.press(".node", "40 steps")
+	p.until(`location.hash.includes("type=part")`)
+	p.see("tbody tr:first-child", "part-39")
+	p.see("tbody tr:nth-child(2)", "part-00")
+	p.openStep("td a", "part-39")
+	p.see("dialog", "no disk")
+	p.auditBoth("step")
+	id := p.eval(`document.querySelector("dialog code").textContent`)
+	p.press("dialog button", "Retry")
+	p.press("dialog .danger", "Retry")
+	p.seeCount("dialog", 0)
+	s.AwaitRuns(id, `{"fail":"no disk"}`, `{"fail":"no disk"}`)
 }
 
 func (b browser) testStalledWorkflow(t *testing.T) {

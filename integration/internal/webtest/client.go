@@ -12,15 +12,16 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 	"github.com/goconsumer/consumer/internal/testenv"
 )
 
 // Object is a JSON object.
 type Object = map[string]any
 
-// Encode returns the value as JSON.
+// Encode returns the value as JSON. Markup stays as it is.
 func Encode(value any) string {
-	text, _ := json.Marshal(value) // tests pass only plain data
+	text, _ := rawjson.Marshal(value) // tests pass only plain data
 	return string(text)
 }
 

@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -56,6 +58,30 @@ type Site struct {
 	Lab    *e2e.Lab
 	Server *httptest.Server
 	Steps  chan struct{} // each value lets a job with "steps" advance by one
+
+	runs *runs
+}
+
+// runs has the payload of each call of the handler, by job id.
+type runs struct {
+	mu       sync.Mutex
+	payloads map[string][]string
+}
+
+// Runs returns the payloads with which the handler has been called for an id, byte for byte.
+func (s *Site) Runs(id string) []string {
+	s.runs.mu.Lock()
+	defer s.runs.mu.Unlock()
+	return slices.Clone(s.runs.payloads[id])
+}
+
+// AwaitRuns waits for as many calls of the handler as there are payloads, and checks that it has got exactly those.
+func (s *Site) AwaitRuns(id string, payloads ...string) {
+	s.T.Helper()
+	e2e.Eventually(s.T, Patience, fmt.Sprint("job ", id, " has run ", len(payloads), " times"), func() bool { return len(s.Runs(id)) >= len(payloads) })
+	if got := s.Runs(id); !slices.Equal(got, payloads) {
+		s.T.Errorf("job %s has run with %q, want %q", id, got, payloads)
+	}
 }
 
 // RedisLab returns a lab with RedisConfig and further sections.
@@ -72,7 +98,7 @@ func NewSite(t *testing.T) *Site {
 
 // StartSite runs a worker with the lab's config until the test ends, and waits until it is ready.
 func StartSite(t *testing.T, lab *e2e.Lab, opts admin.HandlerOptions) *Site {
-	s := &Site{Lab: lab, Steps: make(chan struct{}, 10)}
+	s := &Site{Lab: lab, Steps: make(chan struct{}, 10), runs: &runs{payloads: map[string][]string{}}}
 	registry := core.NewRegistry()
 	testenv.Must(t, registry.Handle("*", s.handle))
 	worker, err := consumer.LoadWorker(lab.ConfigFile, all.Transports(), consumer.WithHandlers(registry),
@@ -114,6 +140,9 @@ type Script struct {
 }
 
 func (s *Site) handle(ctx context.Context, job *core.Job) error {
+	s.runs.mu.Lock()
+	s.runs.payloads[job.ID] = append(s.runs.payloads[job.ID], string(job.Payload))
+	s.runs.mu.Unlock()
 	var do Script
 	if err := json.Unmarshal(job.Payload, &do); err != nil {
 		return core.Fail(err)
