@@ -104,6 +104,9 @@ func Registry(t testing.TB, register func(*consumer.Worker)) *core.Registry {
 	return set.Registry
 }
 
+// unreached is a limit that no test reaches.
+const unreached = 100_000
+
 func newWorker(t testing.TB, queue string, options []consumer.Option) (*consumer.Worker, *Recorder) {
 	t.Helper()
 	d := &driver{recorder: &Recorder{t: t}, broker: drivertest.NewMemory(drivertest.Shape{Priority: true})}
@@ -118,8 +121,13 @@ func newWorker(t testing.TB, queue string, options []consumer.Option) (*consumer
 	handlers.Of(worker).CatchAll = defaultQueue
 	d.config = service.Config()
 	for _, process := range d.config.Processes { // no engine has started yet
-		process.RateLimit = config.RateLimit{}
-		process.ConcurrencyLimit = config.ConcurrencyLimit{}
+		// The limits stay, so that a handler can set those of a key.
+		if process.RateLimit.Limit > 0 {
+			process.RateLimit = config.RateLimit{Limit: unreached, Per: time.Second, Burst: unreached, By: process.RateLimit.By}
+		}
+		if process.ConcurrencyLimit.Limit > 0 {
+			process.ConcurrencyLimit.Limit = unreached
+		}
 		process.CircuitBreaker = config.CircuitBreaker{}
 	}
 	return worker, d.recorder

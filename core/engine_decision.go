@@ -42,8 +42,8 @@ type Policy struct {
 	FailUnregistered  bool
 
 	retryTypes glob.Table             // Each value is a RetryPolicy; see RetryFor.
-	handlers   *RegistryView          // nil, or that of RetryAsRegistered
-	ownRetries map[string]RetryPolicy // by the pattern of a handler
+	handlers   *RegistryView          // It is nil until RetryAsRegistered.
+	ownRetries map[string]RetryPolicy // Each key is the pattern of a handler.
 }
 
 // RetryFor adds a retry policy for the job types that match pattern. Patterns have the same

@@ -109,12 +109,12 @@ func (q postgresQueue) answersDuplicates(t *testing.T, driver string, publish fu
 	unique := func(id, key string) string {
 		return fmt.Sprintf(`{"type":"t","id":"%s-%s","meta":{"uniqueKey":"é/%s-%s","uniqueForMs":3600000}}`, driver, id, driver, key)
 	}
-	code, _, stderr := q.lab.Run(e2e.Stock, "publish", "--process=play", "--type=t", "--id="+driver+"-stored", "--meta=uniqueKey=é/"+driver+"-a")
+	code, stored, stderr := q.lab.Run(e2e.Stock, "publish", "--process=play", "--type=t", "--meta=uniqueKey=é/"+driver+"-a")
 	if code != 0 {
 		t.Fatal(stderr)
 	}
 	jobs := []string{unique("1", "a"), unique("2", "b"), `{"type":"t","id":"plain"}`, unique("3", "b")}
-	contains(t, publish(q.URL, options, "["+strings.Join(jobs, ",")+"]"), fmt.Sprintf("%s-stored %[1]s-2 plain %[1]s-2", driver))
+	contains(t, publish(q.URL, options, "["+strings.Join(jobs, ",")+"]"), fmt.Sprintf("%s %s-2 plain %[2]s-2", strings.TrimSpace(stored), driver))
 	if rows := q.Column("DELETE FROM " + q.table + " RETURNING id"); len(rows) != 3 {
 		t.Errorf("%s has left %d jobs, want 3", driver, len(rows))
 	}
@@ -125,7 +125,7 @@ func TestPHPPostgresQueueInsertsInTheApplicationsTransaction(t *testing.T) {
 	jobs := strings.NewReplacer("max_attempts", "maxAttempts", "delay_ms", "delayMs").Replace(directJobs)
 	testsql.EachPostgres(t, func(t *testing.T, server *testsql.Server) {
 		q := newPostgresQueue(t, server)
-		for _, connection := range []string{"PDO", "DBAL"} {
+		for _, connection := range []string{"PDO", "DBAL", "Laravel"} {
 			unmigrated := phpPublisher{dir: dir, kind: connection, address: q.producer, arguments: `{"queue":"q"}`}
 			contains(t, unmigrated.publish(t, phpJobs(`{"type":"t"}`)), "the search_path has no table", "consumer db migrate")
 

@@ -9,6 +9,7 @@ use GoConsumer\{ApiError, BatchError, NewJob, Outbox, PostgresQueue, RedisQueue}
 
 require __DIR__ . '/vendor/autoload.php';
 require 'Doctrine/DBAL/autoload.php';
+require 'Illuminate/Database/autoload.php';
 require 'Predis/autoload.php';
 
 [, $kind, $address, $arguments] = $argv;
@@ -16,7 +17,7 @@ $url = parse_url($address);
 $driver = ($url['scheme'] ?? '') === 'postgres' ? 'pgsql' : 'mysql';
 $database = ltrim($url['path'] ?? '', '/');
 $connection = match ($kind) {
-    'PDO' => new PDO("$driver:host=$url[host];port=$url[port];dbname=$database", $url['user'], $url['pass'] ?? '', [
+    'PDO', 'Laravel' => new PDO("$driver:host=$url[host];port=$url[port];dbname=$database", $url['user'], $url['pass'] ?? '', [
         PDO::ATTR_ERRMODE => PDO::ERRMODE_SILENT,
     ]),
     'DBAL' => Doctrine\DBAL\DriverManager::getConnection([
@@ -44,7 +45,12 @@ try {
         $connection->exec($driver === 'pgsql' ? "SET client_encoding = 'LATIN1'" : 'SET NAMES latin1');
         $connection->beginTransaction();
         $class = isset($arguments['queue']) ? PostgresQueue::class : Outbox::class;
-        $refs = (new $class($connection, ...$arguments))->publishBatch($jobs);
+        $wrapped = $connection;
+        if ($kind === 'Laravel') {
+            $connection->setAttribute(PDO::ATTR_ERRMODE, PDO::ERRMODE_EXCEPTION);
+            $wrapped = new Illuminate\Database\PostgresConnection($connection, config: ['driver' => $driver]);
+        }
+        $refs = (new $class($wrapped, ...$arguments))->publishBatch($jobs);
         $connection->{$input['end'] ?? 'commit'}();
     } else {
         $refs = (new RedisQueue($connection, ...$arguments))->publishBatch($jobs);
