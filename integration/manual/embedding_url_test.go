@@ -200,7 +200,7 @@ func TestEveryCommandThatOperatesOrDiagnosesTakesAURL(t *testing.T) {
 		o.expect(`publish --process=orders --type=order.close --payload={"ID":7} --wait`, 0)
 		o.expect("jobs ls --state=completed", 0, "order.close")
 		file := filepath.Join(t.TempDir(), "workflow.json")
-		testenv.Must(t, os.WriteFile(file, []byte(`{"id":"by-url","steps":[{"name":"close","process":"orders","type":"order.close"}]}`), 0o600))
+		testenv.Must(t, os.WriteFile(file, []byte(`{"id":"by-url","steps":{"close":{"process":"orders","type":"order.close"}}}`), 0o600))
 		o.expect("workflows submit --wait "+file, 0)
 		o.expect("workflows ls", 0, "by-url", "succeeded")
 		o.expect("schedules create hourly --every=1h --process=orders --type=order.close", 0)

@@ -12,14 +12,14 @@ from .publisher import JobRef, NewJob
 # The column priority, by level.
 _PRIORITIES = {"critical": 3, "high": 2, "medium": 1, "normal": 0, "low": -1}
 _ROW = (
-    f"({FROM_BASE64['postgresql']}, decode({{}}, 'base64'), {{}}, "
+    f"({FROM_BASE64['postgresql']}, decode({{}}, 'base64'), CAST({{}} AS integer), "
     "clock_timestamp() + {} * interval '1 millisecond')"
 )
 # Returns the hexadecimal id of the first job for each duplicate, between commas.
 _INSERT_UNIQUE = (
     "SELECT string_agg({schema}.consumer_insert_job("
     "pg_typeof(NULL::{schema}.consumer_jobs)::text::regclass, queue, "
-    f"{FROM_BASE64['postgresql']}, body, priority::integer, due_at), ',') "
+    f"{FROM_BASE64['postgresql']}, body, priority, due_at), ',') "
     "FROM (VALUES {rows}) job (queue, body, priority, due_at)"
 )
 # A table, its type, a function or their schema is missing.
