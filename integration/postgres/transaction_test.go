@@ -180,7 +180,9 @@ func TestADuplicateInATransactionGetsTheFirstID(t *testing.T) {
 		})
 		l.work()
 		testenv.Must(t, client.Wait(t.Context(), firsts[0], nil))
-		l.transact(client, true, func(c *consumer.Client) { firsts = append(firsts, l.publish(c, consumer.UniqueUntilFinished(`é "7"`))) })
+		l.transact(client, true, func(c *consumer.Client) {
+			firsts = append(firsts, l.publish(c, consumer.UniqueUntilFinished(`é "7"`)))
+		})
 		l.AwaitEmpty("play", limit)
 		e2e.SameIDs(t, "runs", l.RunIDs(), firsts)
 	})

@@ -98,6 +98,11 @@ func testDroppedFunctions(t *testing.T, server *testsql.Server) {
 	if after := routines(); err != nil || len(applied) != 1 || len(before) == 0 || !slices.Equal(after, before) {
 		t.Errorf("applied %q, and has %d of %d functions and triggers: %v", applied, len(after), len(before), err)
 	}
+	admin.Exec("DROP TRIGGER consumer_jobs_notify ON consumer_jobs")
+	admin.Exec("DROP TRIGGER consumer_jobs_notify ON consumer_job_requests")
+	if applied, err := pgmigrate.Migrate(t.Context(), testsql.OpenTables(t, admin.URL)); err != nil || len(applied) > 0 {
+		t.Errorf("after the advice for two-phase commit, it applied %q: %v", applied, err)
+	}
 }
 
 func testObstacles(t *testing.T, server *testsql.Server) {

@@ -21,6 +21,10 @@ const selectRoutines = `WITH schemas AS (
 
 // missingRoutines returns the statements that define the other functions and triggers. A later one may replace an earlier one.
 func missingRoutines(existing []string) (statements []string) {
+	// An application that uses two-phase commit drops this trigger on purpose. An accident takes its function too.
+	if slices.Contains(existing, "CREATE OR REPLACE FUNCTION consumer_jobs_notify") {
+		existing = append(slices.Clip(existing), "CREATE OR REPLACE TRIGGER consumer_jobs_notify")
+	}
 	for _, migration := range pgsql.Migrations() {
 		for _, statement := range migration.Statements() {
 			head := definesRoutine.FindString(statement)
