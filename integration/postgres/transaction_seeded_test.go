@@ -24,34 +24,47 @@ type joinedCall struct {
 	id, key string
 }
 
-// Each transaction also writes its name to the table effects, which therefore says whether it has committed.
-func TestCallsFollowTheirTransactionsThroughCrashes(t *testing.T) {
+func TestCallsFollowTheirTransactionsThroughCrashes(t *testing.T) { each(t, mixTransactionsAndCrashes) }
+
+func TestCallsFollowTheirTransactionsBesideOtherFeatures(t *testing.T) {
+	testenv.Full(t)
 	each(t, func(t *testing.T, l lab) {
-		client, host := l.client(), l.work()
-		const applications, rounds = 3, 3
-		calls := make([][]joinedCall, applications)
-		for round := range rounds {
-			var running sync.WaitGroup
-			for a := range applications {
-				random := rand.New(rand.NewPCG(uint64(round), uint64(a)))
-				running.Go(func() {
-					for n := range e2e.Sized(8, 200) {
-						calls[a] = append(calls[a], l.transactAtRandom(client, random, fmt.Sprintf("tx-%d-%d-%d", round, a, n))...)
-					}
-				})
-			}
-			running.Wait()
-			host.Kill() // It is in the middle of the last requests.
-			host = l.work()
-		}
-		// No call has read an id, so the cancellations and workflows have depended on the hosts alone.
-		l.DB.Exec("UPDATE consumer_jobs SET due_at = now() WHERE due_at > now() + interval '30 minutes'")
-		e2e.Eventually(t, 3*limit, "every workflow has ended", func() bool {
-			return l.DB.IsEmpty("consumer_job_requests") && len(l.DB.Column("SELECT id FROM consumer_workflows WHERE state = 'running'")) == 0
-		})
-		l.AwaitEmpty("play", 3*limit)
-		l.judge(client, slices.Concat(calls...))
+		l.Extend("ordering: key")
+		l.Extend("order_by: payload.key")
+		l.Extend("idempotency: {ttl: 1h}")
+		l.Extend("concurrency_limit: {limit: 4, by: type}")
+		l.Extend("rate_limit: {limit: 200, per: 1s, burst: 10}")
+		l.work()
+		mixTransactionsAndCrashes(t, l)
 	})
+}
+
+// Each transaction also writes its name to the table effects, which therefore says whether it has committed.
+func mixTransactionsAndCrashes(t *testing.T, l lab) {
+	client, host := l.client(), l.work()
+	const applications, rounds = 3, 3
+	calls := make([][]joinedCall, applications)
+	for round := range rounds {
+		var running sync.WaitGroup
+		for a := range applications {
+			random := rand.New(rand.NewPCG(uint64(round), uint64(a)))
+			running.Go(func() {
+				for n := range e2e.Sized(8, 200) {
+					calls[a] = append(calls[a], l.transactAtRandom(client, random, fmt.Sprintf("tx-%d-%d-%d", round, a, n))...)
+				}
+			})
+		}
+		running.Wait()
+		host.Kill() // It is in the middle of the last requests.
+		host = l.work()
+	}
+	// No call has read an id, so the cancellations and workflows have depended on the hosts alone.
+	l.DB.Exec("UPDATE consumer_jobs SET due_at = now() WHERE due_at > now() + interval '30 minutes'")
+	e2e.Eventually(t, 3*limit, "every workflow has ended", func() bool {
+		return l.DB.IsEmpty("consumer_job_requests") && len(l.DB.Column("SELECT id FROM consumer_workflows WHERE state = 'running'")) == 0
+	})
+	l.AwaitEmpty("play", 3*limit)
+	l.judge(client, slices.Concat(calls...))
 }
 
 func (l lab) transactAtRandom(client *consumer.Client, random *rand.Rand, name string) (calls []joinedCall) {
