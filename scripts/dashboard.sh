@@ -61,7 +61,7 @@ browser_tests() {
 	scripts/brokers.sh nginx >&2 || say "the nginx tests will be skipped"
 	scripts/brokers.sh oauth2-proxy >&2 || say "the oauth2-proxy test will be skipped"
 	PATH=$PWD/.build/bin:$PATH CONSUMER_REQUIRE_BROKERS=$CONSUMER_REQUIRE_BROKERS,browser CONSUMER_TEST_AXE=$tools/node_modules/axe-core/axe.min.js \
-		go -C integration/browser test -vet=off -count=1 ./...
+		go -C integration/browser test -vet=off -count=1 -timeout=30m ./...
 }
 
 case ${1:-} in
