@@ -202,6 +202,8 @@ func (b browser) testStalledWorkflow(t *testing.T) {
 	p.visit("workflows?q=W")
 	p.see("td a", "w")
 	p.checkAccessibility("search")
+	p.seeCount(".tabs .count", 0) // the totals ignore a search
+	p.visit("workflows")
 	p.press(".tabs a", "Stalled 1")
 	p.see(`.tabs [aria-current="true"]`, "Stalled") // the search result had the same row
 	p.see("tbody tr:only-child", "no live host runs process old")
