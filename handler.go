@@ -68,11 +68,13 @@ func RetryAfter(delay time.Duration, cause error) error { return core.RetryAfter
 // failed, but cannot go on yet. After QueueConfig.MaxDefers times it counts as a retry.
 func DeferAfter(delay time.Duration, cause error) error { return core.DeferAfter(delay, cause) }
 
-// IsFailure reports whether a handler's error means that its job has failed, for middleware that counts or reports
-// failures. It is false for nil, [Discard], [DeferAfter], and a job that returns to its queue at a shutdown or a checkpoint.
-func IsFailure(err error) bool {
-	status := core.ResultOf(err).Status
-	return (status == core.StatusRetry || status == core.StatusFail) && !errors.Is(err, ErrStopping) && !errors.Is(err, ErrYield)
+// IsFailure reports whether a handler's error means that its job has failed, for middleware that counts or reports failures.
+// ctx is that of the handler. It is false for nil, [Discard], [DeferAfter], a cancelled job, and a job that returns to its queue
+// without using an attempt, as at a shutdown.
+func IsFailure(ctx context.Context, err error) bool {
+	status, cause := core.ResultOf(err).Status, context.Cause(ctx)
+	isRequeued := errors.Is(cause, ErrStopping) || errors.Is(cause, ErrLost) || errors.Is(err, ErrStopping) || errors.Is(err, ErrYield)
+	return !errors.Is(cause, ErrCancelled) && (status == core.StatusFail || (status == core.StatusRetry && !isRequeued))
 }
 
 // Stopping returns a channel that is closed when the worker begins to shut down. A handler that would

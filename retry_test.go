@@ -94,13 +94,20 @@ func TestOnlyErrorsThatCountAgainstAJobAreFailures(t *testing.T) {
 	t.Parallel()
 	cause := errors.New("the cause")
 	for _, err := range []error{cause, consumer.Fail(cause), consumer.RetryAfter(time.Second, cause), context.DeadlineExceeded} {
-		if !consumer.IsFailure(err) {
+		if !consumer.IsFailure(t.Context(), err) {
 			t.Errorf("%v is no failure", err)
 		}
 	}
 	for _, err := range []error{nil, consumer.Discard(cause), consumer.DeferAfter(time.Second, cause), consumer.ErrStopping, consumer.ErrYield} {
-		if consumer.IsFailure(err) || (err != nil && consumer.IsFailure(fmt.Errorf("wrapped: %w", err))) {
+		if consumer.IsFailure(t.Context(), err) || (err != nil && consumer.IsFailure(t.Context(), fmt.Errorf("wrapped: %w", err))) {
 			t.Errorf("%v is a failure", err)
+		}
+	}
+	for ending, want := range map[error]bool{consumer.ErrTimedOut: true, consumer.ErrCancelled: false, consumer.ErrStopping: false, consumer.ErrLost: false} {
+		ctx, end := context.WithCancelCause(t.Context())
+		end(ending)
+		if consumer.IsFailure(ctx, ctx.Err()) != want {
+			t.Errorf("a handler that has ended with %q has failed: %t", ending, !want)
 		}
 	}
 }

@@ -21,7 +21,7 @@ import (
 // and a duplicate of a unique job returns the first job's id and no error. For any other queue it writes jobs to
 // the outbox table, from which a relay publishes them. Every other change is [ErrInvalid], and reads do not see the transaction.
 //
-//	id, err := client.WithTx(postgres.Tx(tx)).Publish(ctx, "orders", "order.close", order)
+//	id, err := client.WithTx(database.PgxTx(tx)).Publish(ctx, "orders", "order.close", order)
 func (c *Client) WithTx(tx database.Tx) *Client {
 	return &Client{serviceHandle: c.serviceHandle, tx: &tx, queue: c.queue}
 }

@@ -197,6 +197,9 @@ func TestEveryCommandThatOperatesOrDiagnosesTakesAURL(t *testing.T) {
 			t.Errorf("doctor says:\n%s", report)
 		}
 		o.expect("explain --process=orders -o json", 0, `"types": "order.close"`, `"max_attempts": 7`)
+		if text := o.expect("explain --process=orders", 0, "at most 2 jobs run at once for each meta.tenantId"); strings.Contains(text, "Handlers") {
+			t.Errorf("explain says:\n%s", text)
+		}
 		o.expect(`publish --process=orders --type=order.close --payload={"ID":7} --wait`, 0)
 		o.expect("jobs ls --state=completed", 0, "order.close")
 		file := filepath.Join(t.TempDir(), "workflow.json")

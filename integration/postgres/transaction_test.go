@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -185,6 +186,38 @@ func TestADuplicateInATransactionGetsTheFirstID(t *testing.T) {
 		})
 		l.AwaitEmpty("play", limit)
 		e2e.SameIDs(t, "runs", l.RunIDs(), firsts)
+	})
+}
+
+func TestAPlainPublishComesAfterTheKeysThatATransactionHasCommitted(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, e2e.NewPostgres(t, testsql.Postgres), stores)
+	client := l.codeClient()
+	unique, debounced := consumer.UniqueUntilFinished("import-7"), consumer.Debounce("index-7", time.Second)
+	var first string
+	l.transact(client, true, func(c *consumer.Client) {
+		first = l.publish(c, unique)
+		l.publish(c, debounced)
+	})
+	if id, err := playJob.Publish(t.Context(), client, struct{}{}, unique); !errors.Is(err, consumer.ErrDuplicate) || id != first {
+		t.Errorf("the duplicate of %s returns %s, %v", first, id, err)
+	}
+	latest := l.publish(client, debounced)
+	l.work()
+	l.AwaitEmpty("play", limit)
+	e2e.SameIDs(t, "runs", l.RunIDs(), []string{first, latest})
+}
+
+func TestStatusReportsACommittedWorkflowThatNoWorkerTakes(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, e2e.NewPostgres(t, testsql.Postgres), stores)
+	l.transact(l.client(), true, func(c *consumer.Client) {
+		_, err := c.SubmitWorkflow(t.Context(), chainOf(""))
+		testenv.Must(t, err)
+	})
+	e2e.Eventually(t, 3*limit, "status names the missing worker", func() bool {
+		_, report, _ := l.Run(e2e.Worker, "status")
+		return strings.Contains(report, "no live worker")
 	})
 }
 

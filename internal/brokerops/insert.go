@@ -36,6 +36,8 @@ type Selection struct {
 	JobID string
 	// Now makes Review select all jobs in the way that JobID selects one.
 	Now bool
+	// Text narrows Now to the jobs that may have it in a string.
+	Text string
 }
 
 // Review is a batch of inserted jobs. Its methods take positions in Jobs, and change only jobs that are

@@ -185,6 +185,7 @@ func (s *Service) Attachments() []host.Attachment {
 		{Name: "fan-out", Refuse: s.checkFanOut},
 		s.Manifests.Attachment(),
 		s.Reconciler.Attachment(),
+		s.Inserts.KeysAttachment(),
 		s.Tracking.Attachment(),
 		s.Tracking.WorkersAttachment(),
 		s.Unique.Attachment(),

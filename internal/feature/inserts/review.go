@@ -129,7 +129,7 @@ func (r *review) isPublishable(out core.Outgoing) bool {
 func (r *review) publish(ctx context.Context) (duplicates []int, failed error) {
 	publisher := r.feature.Publishers.PublisherThrough(r.process, r, r.feature.Features.Extensions(r.process))
 	var dropped []unique.Dropped
-	for i, err := range publisher.PublishBatch(ctx, r.publishes) {
+	for i, err := range publisher.PublishBatch(context.WithValue(ctx, reviewing{}, true), r.publishes) {
 		id := r.publishes[i].Job.ID
 		duplicate, isDuplicate := errors.AsType[*unique.DuplicateError](err)
 		switch {

@@ -281,5 +281,5 @@ func unknown(f *Feature, name string) error {
 }
 
 func inConfig(name string) error {
-	return host.Errorf(schedule.ErrInConfig, "schedule %q is defined in the config: pause it, or change it there", name)
+	return host.Errorf(schedule.ErrInConfig, "schedule %q is defined in the config or the code: pause it, or change it there", name)
 }

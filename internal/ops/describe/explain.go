@@ -22,15 +22,18 @@ const maxListedRetries = 25
 // Explanation describes how a process treats its jobs.
 type Explanation struct {
 	ProcessInfo
-	Ordering   core.Ordering      `json:"ordering"`
-	RetryOrder core.RetryOrder    `json:"retry_order,omitempty"`
-	FairBy     string             `json:"fair_by,omitempty"`
-	OrderBy    string             `json:"order_by,omitempty"`
-	Priority   core.PriorityMode  `json:"priority"`
-	Decoding   []string           `json:"decoding,omitempty"` // the settings of a format for other programs' messages
-	Topology   []transport.Object `json:"topology"`
-	Retries    []RetrySchedule    `json:"retries"`
-	Outcomes   []Outcome          `json:"outcomes"`
+	Ordering   core.Ordering     `json:"ordering"`
+	RetryOrder core.RetryOrder   `json:"retry_order,omitempty"`
+	FairBy     string            `json:"fair_by,omitempty"`
+	OrderBy    string            `json:"order_by,omitempty"`
+	Priority   core.PriorityMode `json:"priority"`
+	Limits     []string          `json:"limits,omitempty"` // Each is a sentence about a limit across all hosts.
+	// HasOwnHandlers means that only the program of the process knows its handlers.
+	HasOwnHandlers bool               `json:"-"`
+	Decoding       []string           `json:"decoding,omitempty"` // the settings of a format for other programs' messages
+	Topology       []transport.Object `json:"topology"`
+	Retries        []RetrySchedule    `json:"retries"`
+	Outcomes       []Outcome          `json:"outcomes"`
 }
 
 // RetrySchedule lists the waits of a job that fails every time. Run times are not included.
@@ -77,6 +80,8 @@ func Explain(roles *host.Roles, process *config.Process) (Explanation, error) {
 		Topology: append([]transport.Object{}, objects...), Outcomes: outcomes(process),
 		Retries: []RetrySchedule{retrySchedule("*", process.Retry)}, Decoding: decoding(roles.Config(), process),
 	}
+	e.Limits = limitsOf(process)
+	e.HasOwnHandlers = roles.Config().Path == ""
 	if process.HoldFailed {
 		e.RetryOrder = keyqueue.RetryHold
 	}
@@ -85,6 +90,22 @@ func Explain(roles *host.Roles, process *config.Process) (Explanation, error) {
 		e.Retries = append(e.Retries, retrySchedule(rule.Pattern, rule.Policy))
 	}
 	return e, err
+}
+
+func limitsOf(process *config.Process) (sentences []string) {
+	forEach := func(by string) string {
+		if by == "" {
+			return ""
+		}
+		return " for each " + by + " without a limit of its own"
+	}
+	if limit := process.ConcurrencyLimit; limit.Limit > 0 {
+		sentences = append(sentences, fmt.Sprintf("On all hosts together, at most %d jobs run at once%s.", limit.Limit, forEach(limit.By)))
+	}
+	if limit := process.RateLimit; limit.Limit > 0 {
+		sentences = append(sentences, fmt.Sprintf("On all hosts together, at most %d jobs start every %s%s.", limit.Limit, units.FormatDuration(limit.Per), forEach(limit.By)))
+	}
+	return sentences
 }
 
 func decoding(cfg *config.Config, process *config.Process) (settings []string) {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/slicex"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/observe"
 	"github.com/goconsumer/consumer/internal/pgsql"
@@ -143,8 +144,8 @@ func Kinds() (kinds []string) {
 // Sampler returns the statistics of the enabled processes and of those that this program runs.
 type Sampler func(context.Context) []observe.ProcessStats
 
-// Check runs all checks at once, and returns within eight seconds whatever the servers do. It
-// changes nothing. sample may be nil; a caller that samples anyway passes its own.
+// Check runs all checks at once, and returns within eight seconds whatever the servers do. Apart from
+// storing the workflows that transactions have committed, it changes nothing. sample may be nil; a caller that samples anyway passes its own.
 func Check(ctx context.Context, s *wiring.Service, sample Sampler) Summary {
 	return checkAll(ctx, s, sample, nil)
 }
@@ -155,9 +156,20 @@ func CheckProcesses(ctx context.Context, s *wiring.Service, names []string) Summ
 	return OfProcesses(checkAll(ctx, s, nil, names), names)
 }
 
+// storeCommittedWorkflows puts their first steps into the queues, where the checks see that no worker takes them.
+func storeCommittedWorkflows(ctx context.Context, s *wiring.Service) {
+	if s.Role() == host.RoleHost { // It does so all the time.
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout/8)
+	defer cancel()
+	s.Inserts.CarryOut(ctx, brokerops.WorkflowRequest, "")
+}
+
 func checkAll(ctx context.Context, s *wiring.Service, sample Sampler, onlyProcesses []string) Summary {
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("there was no answer within %s", timeout))
 	defer cancel()
+	storeCommittedWorkflows(ctx, s)
 	ctx = pgsql.GatherReads(ctx)
 	type result struct {
 		problems []Problem

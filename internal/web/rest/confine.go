@@ -295,7 +295,7 @@ func (c *confiner) checkSchedule(ctx context.Context, method, name string) error
 		return problem(http.StatusNotFound, "%s, where no schedule is named %q", describeLimit(grant), name)
 	case err == nil && method == http.MethodDelete && status.Source == schedule.SourceConfig:
 		// It may shadow a run-time schedule of any process.
-		return problem(http.StatusConflict, "schedule %q is defined in the config: pause it, or change it there", name)
+		return problem(http.StatusConflict, "schedule %q is defined in the config or the code: pause it, or change it there", name)
 	}
 	return err
 }

@@ -1,6 +1,7 @@
 package review
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -70,7 +71,7 @@ func Run(ctx context.Context, db *broker.Database, announce func(queue string), 
 	b := &reviewBatch{db: db, announce: announce, queue: s.Binding.Queue}
 	read := jobtable.ReadRows(&b.rows, ReadUnreviewed, b.queue, s.Held, MaxReviewed, broker.MaxBatchBytes)
 	if s.JobID != "" || s.Now {
-		read = jobtable.ReadRows(&b.rows, ReadNamed, b.queue, s.Held, MaxReviewed, broker.MaxBatchBytes, []byte(rawjson.LongestWord(s.JobID)))
+		read = jobtable.ReadRows(&b.rows, ReadNamed, b.queue, s.Held, MaxReviewed, broker.MaxBatchBytes, []byte(rawjson.LongestWord(cmp.Or(s.JobID, s.Text))))
 	} else {
 		// The lease only saves work, so it needs no renewal.
 		exclusive := lease.NewTask(db, "review "+b.queue, b.queue, "review")

@@ -53,10 +53,15 @@ func printExplanation(w io.Writer, e describe.Explanation) {
 	if e.FairBy != "" {
 		fmt.Fprintf(w, "Jobs take turns by %s.\n", app.QuoteUnsafe(e.FairBy))
 	}
+	for _, limit := range e.Limits {
+		fmt.Fprintln(w, app.LinesOf(limit))
+	}
 	if len(e.Decoding) > 0 {
 		fmt.Fprintf(w, "Decoding: %s\n", app.LinesOf(strings.Join(e.Decoding, ", ")))
 	}
-	fmt.Fprintf(w, "Handlers: %s\n", app.LinesOf(cmp.Or(handlerList(e.Handlers), "none")))
+	if !e.HasOwnHandlers {
+		fmt.Fprintf(w, "Handlers: %s\n", app.LinesOf(cmp.Or(handlerList(e.Handlers), "none")))
+	}
 	if e.Capabilities != nil {
 		fmt.Fprintf(w, "Capabilities: %s\n", capabilityList(e.Capabilities))
 		for _, note := range e.Capabilities.Notes {
