@@ -123,7 +123,7 @@ func (f *Feature) hasRecordsBeside(process *config.Process) bool {
 		return false
 	}
 	store, release := supplier.RecordStore("")
-	defer release()
+	defer func() { _ = release() }() // The store has made no call.
 	return f.Tracker.Uses(store)
 }
 
