@@ -56,14 +56,20 @@ type KeyLimit struct {
 // The client need not repeat the worker's [QueueConfig] once that worker has started. If the queue has no such limit
 // with a By, the error matches errors.ErrUnsupported.
 func (c *Client) SetKeyLimit(ctx context.Context, queue, key string, limit KeyLimit) error {
-	return useService(c, func(service *wiring.Service) error {
-		return limits.Set(ctx, service, queue, key, keylimit.Value(limit))
-	})
+	return changeKeyLimit(ctx, c, queue, key, &limit)
 }
 
 // ResetKeyLimit returns a key to the limits of its queue. It is no error if the key has none of its own.
 func (c *Client) ResetKeyLimit(ctx context.Context, queue, key string) error {
-	return useService(c, func(service *wiring.Service) error { return limits.Reset(ctx, service, queue, key) })
+	return changeKeyLimit(ctx, c, queue, key, nil)
+}
+
+// changeKeyLimit resets a key if limit is nil. It keeps the service out of the methods that users' packages inline.
+func changeKeyLimit(ctx context.Context, c *Client, queue, key string, limit *KeyLimit) error {
+	if limit == nil {
+		return useService(c, func(service *wiring.Service) error { return limits.Reset(ctx, service, queue, key) })
+	}
+	return useService(c, func(service *wiring.Service) error { return limits.Set(ctx, service, queue, key, keylimit.Value(*limit)) })
 }
 
 // KeyLimits returns all keys of a queue that have their own limits.

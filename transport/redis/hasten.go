@@ -56,11 +56,11 @@ func (d *Driver) Hasten(ctx context.Context, b core.Binding, matches func(transp
 // eachDelayed passes the members that are not due to visit, in pages and by score. now is a score that is due.
 // visit reports for each member whether it has lowered its score.
 func eachDelayed(ctx context.Context, q *broker.Queue, visit func(page []goredis.Z, now float64) (moved []bool, err error)) error {
-	clock, err := q.Client().Time(ctx).Result()
+	serverNow, err := q.Client().Time(ctx).Result()
 	if err != nil {
 		return err
 	}
-	now := float64(clock.UnixMicro() / q.Keys.ScoreUnit)
+	now := float64(serverNow.UnixMicro() / q.Keys.ScoreUnit)
 	// skipped counts the members with the score from that have been visited and are still there.
 	from, skipped, count := now+1, int64(0), deadlist.FirstPageSize
 	for {

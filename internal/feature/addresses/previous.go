@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/goconsumer/consumer/internal/base/smallsort"
 	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
@@ -55,7 +56,7 @@ func (b *Book) Previous(ctx context.Context, p *config.Process) (all []Previous,
 	if err != nil {
 		return nil, fmt.Errorf("read the addresses of %s: %w", p.Name, err)
 	}
-	slices.SortFunc(stored, func(a, b state.Report[entry]) int { return cmp.Compare(b.Age, a.Age) })
+	smallsort.Stable(stored, func(a, b state.Report[entry]) int { return cmp.Compare(b.Age, a.Age) })
 	current := b.Queues.Address(p)
 	readWorkers := sync.OnceValues(func() ([]fleet.Worker, bool) { return b.Fleet.ReadWorkers(ctx) })
 	for _, found := range stored {

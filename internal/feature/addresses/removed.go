@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/goconsumer/consumer/internal/base/smallsort"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/shared/address"
@@ -57,7 +58,7 @@ func (b *Book) AllRemoved(ctx context.Context) (all []Previous, _ error) {
 	names = slices.DeleteFunc(names, func(name state.Report[string]) bool {
 		return slices.ContainsFunc(workers, func(w fleet.Worker) bool { return w.Process == name.Value })
 	})
-	slices.SortFunc(names, func(a, b state.Report[string]) int { return cmp.Compare(a.Age, b.Age) })
+	smallsort.Stable(names, func(a, b state.Report[string]) int { return cmp.Compare(a.Age, b.Age) })
 	for _, name := range names[:min(len(names), maxRemoved)] {
 		found, err := b.OfRemoved(ctx, name.Value)
 		if err != nil {

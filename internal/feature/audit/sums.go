@@ -2,9 +2,10 @@ package audit
 
 import (
 	"maps"
-	"slices"
 	"sync"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/base/smallsort"
 )
 
 // Within a window, the first request of a series is recorded at once, and the others as one sum at
@@ -119,6 +120,6 @@ func (s *sums) take() (entries []Entry) {
 	}
 	s.open = nil
 	s.timer = nil
-	slices.SortFunc(entries, func(a, b Entry) int { return a.At.Compare(b.At) })
+	smallsort.Stable(entries, func(a, b Entry) int { return a.At.Compare(b.At) })
 	return entries
 }

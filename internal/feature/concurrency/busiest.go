@@ -12,6 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/base/smallsort"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 )
@@ -177,7 +178,7 @@ func withPostponed(keys []KeyUsage, held core.WaitingReason, by string) []KeyUsa
 
 func busiestFirst(keys []KeyUsage) []KeyUsage {
 	keys = slices.DeleteFunc(keys, func(k KeyUsage) bool { return k.Running+k.Waiting+k.Postponed == 0 })
-	slices.SortFunc(keys, func(a, b KeyUsage) int {
+	smallsort.Stable(keys, func(a, b KeyUsage) int {
 		return cmp.Or(cmp.Compare(b.Running+b.Waiting+b.Postponed, a.Running+a.Waiting+a.Postponed), cmp.Compare(a.Key, b.Key))
 	})
 	return keys

@@ -5,9 +5,9 @@ import (
 	"context"
 	"encoding/json"
 	"math"
-	"slices"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/smallsort"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/state/table"
 )
@@ -148,6 +148,6 @@ func (s tables) busiest(ctx context.Context, process string) ([]listedKey, error
 // listedRows returns the busiest key first.
 func listedRows(tx *table.Tx, process string) []busyRow {
 	listed := busyRows.Scan(tx, table.Of(process))
-	slices.SortStableFunc(listed, func(a, b busyRow) int { return cmp.Compare(b.Load, a.Load) })
+	smallsort.Stable(listed, func(a, b busyRow) int { return cmp.Compare(b.Load, a.Load) })
 	return listed
 }

@@ -5,13 +5,13 @@ import (
 	"maps"
 	"os"
 	"runtime/metrics"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/base/procfs"
+	"github.com/goconsumer/consumer/internal/base/smallsort"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/processes"
@@ -67,7 +67,7 @@ func (a *agent) describe(statuses []processes.ProcessStatus) heartbeat {
 		}
 	}
 	h.IgnoredOptions = a.ignored.current()
-	slices.SortStableFunc(h.Longest, func(a, b HostJob) int { return cmp.Compare(b.RunningSeconds, a.RunningSeconds) })
+	smallsort.Stable(h.Longest, func(a, b HostJob) int { return cmp.Compare(b.RunningSeconds, a.RunningSeconds) })
 	h.Longest = h.Longest[:min(len(h.Longest), maxLongest)]
 	isolated := a.suspect.Load()
 	if isolated != nil {

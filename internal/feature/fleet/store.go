@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/smallsort"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/internal/state"
@@ -110,7 +111,7 @@ type roster struct {
 }
 
 func (r roster) sortHosts() {
-	slices.SortFunc(r.hosts, func(a, b heartbeat) int {
+	smallsort.Stable(r.hosts, func(a, b heartbeat) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.PID, b.PID), cmp.Compare(a.ID, b.ID))
 	})
 }

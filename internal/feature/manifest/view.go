@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/smallsort"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/address"
@@ -82,7 +83,7 @@ func (f *Feature) newestFirst(ctx context.Context) ([]state.Report[manifest], er
 		return nil, err
 	}
 	stored, err := state.ReadReports[manifest](ctx, store.Quiet(), topic)
-	slices.SortFunc(stored, func(a, b state.Report[manifest]) int { return cmp.Compare(a.Age, b.Age) })
+	smallsort.Stable(stored, func(a, b state.Report[manifest]) int { return cmp.Compare(a.Age, b.Age) })
 	return stored, err
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/goconsumer/consumer/internal/base/smallsort"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/access"
 	"github.com/goconsumer/consumer/internal/shared/schedule"
@@ -24,7 +25,7 @@ func (f *Feature) withOthers(ctx context.Context, keep func(schedule.Schedule) b
 		return isOwn || !access.Serves(ctx, entry.Process) || !keep(entry)
 	})
 	// Manifests take turns at being the newest, and a cursor needs one order.
-	slices.SortFunc(view.others, func(a, b schedule.Schedule) int { return strings.Compare(a.Name+" "+a.Process, b.Name+" "+b.Process) })
+	smallsort.Stable(view.others, func(a, b schedule.Schedule) int { return strings.Compare(a.Name+" "+a.Process, b.Name+" "+b.Process) })
 	return &view, err
 }
 

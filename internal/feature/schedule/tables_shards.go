@@ -2,9 +2,9 @@ package schedule
 
 import (
 	"context"
-	"slices"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/smallsort"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/state/table"
 )
@@ -18,7 +18,7 @@ func (t tables) poll(ctx context.Context, within time.Duration) (*agenda, error)
 		if !exists {
 			return nil
 		}
-		slices.SortStableFunc(shards, func(a, b shardRow) int { return a.DueAt.Compare(b.DueAt) })
+		smallsort.Stable(shards, func(a, b shardRow) int { return a.DueAt.Compare(b.DueAt) })
 		a, clock, now := &agenda{}, all.Clock, nowOf(tx)
 		for _, shard := range shards {
 			clock = later(clock, shard.Clock)

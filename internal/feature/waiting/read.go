@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/smallsort"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/tracking"
@@ -86,11 +87,11 @@ func addPassedOver(w *core.Waiting, backlogs []core.KeyBacklog) {
 			reason.Keys[k].OldestSeconds = max(reason.Keys[k].OldestSeconds, backlog.OldestSeconds)
 			reason.OldestSeconds = max(reason.OldestSeconds, backlog.OldestSeconds)
 			w.OldestSeconds = max(w.OldestSeconds, backlog.OldestSeconds)
-			slices.SortStableFunc(reason.Keys, func(a, b core.WaitingKey) int { return cmp.Compare(b.Jobs, a.Jobs) })
+			smallsort.Stable(reason.Keys, func(a, b core.WaitingKey) int { return cmp.Compare(b.Jobs, a.Jobs) })
 			break
 		}
 	}
-	slices.SortStableFunc(w.Reasons, func(a, b core.WaitingReason) int { return cmp.Compare(b.Jobs, a.Jobs) })
+	smallsort.Stable(w.Reasons, func(a, b core.WaitingReason) int { return cmp.Compare(b.Jobs, a.Jobs) })
 }
 
 // allowedByRecords returns how many postponed jobs the tracking records leave room for. Such a job is
@@ -192,7 +193,7 @@ func merge(reports []report, share float64) *core.Waiting {
 			Reason: reason, Jobs: all, OldestSeconds: s.oldestSeconds, Postponed: postponed, Keys: busiest(keys, reason),
 		})
 	}
-	slices.SortFunc(w.Reasons, func(a, b core.WaitingReason) int {
+	smallsort.Stable(w.Reasons, func(a, b core.WaitingReason) int {
 		return cmp.Or(cmp.Compare(b.Jobs, a.Jobs), cmp.Compare(a.Reason, b.Reason))
 	})
 	return w
@@ -206,7 +207,7 @@ func busiest(sums map[groupID]*sum, reason string) []core.WaitingKey {
 			keys = append(keys, core.WaitingKey{Key: id.key, Jobs: all, OldestSeconds: s.oldestSeconds, Postponed: postponed})
 		}
 	}
-	slices.SortFunc(keys, func(a, b core.WaitingKey) int {
+	smallsort.Stable(keys, func(a, b core.WaitingKey) int {
 		return cmp.Or(cmp.Compare(b.Jobs, a.Jobs), cmp.Compare(a.Key, b.Key))
 	})
 	return keys[:min(len(keys), listedKeys)]
