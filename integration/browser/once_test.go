@@ -175,6 +175,11 @@ func (b browser) testScheduleErrors(t *testing.T) {
 	s.AwaitRuns(run["job_id"], `{"a":10.0,"10":1,"2":1e400}`)
 
 	p.press("td button", "Edit")
+	s.Call("PUT /api/v1/schedules/weekly", `{"type":"mail","cron":"0 9 29 2 *","payload":{"v":2}}`, http.StatusOK)
+	p.press("dialog button", "Save")
+	p.see("dialog .alert", "has changed this schedule meanwhile")
+	run = webtest.Decode[map[string]string](t, s.Call("POST /api/v1/schedules/weekly/run", "", http.StatusOK))
+	s.AwaitRuns(run["job_id"], `{"v":2}`)
 	s.Call("DELETE /api/v1/schedules/weekly", "", http.StatusNoContent)
 	p.press("dialog button", "Save")
 	p.see("dialog .alert", "may have been deleted")

@@ -46,7 +46,7 @@ function Form({ spec, close }) {
   return html`<form class="form" ref=${form} onSubmit=${withFields((fields) => performOnce(() => submit(fields), showError))}>
     ${spec.fields}
     ${error && html`<${Alert} title="Could not ${spec.label.toLowerCase()}.">${error}<//>`}
-    <div class="row end"><button class="primary" aria-disabled=${busy}>${spec.label}</button></div>
+    <div class="row end">${busy && html`<small>Waiting for the server…</small>`}<button class="primary" aria-disabled=${busy}>${spec.label}</button></div>
   </form>`;
 }
 

@@ -8,6 +8,7 @@ import { KeysCard } from "../components/keys.js";
 import { jobCounts } from "../lib/fleet.js";
 import { age, duration, number, sum } from "../lib/format.js";
 import { useRecentSamples } from "../lib/live.js";
+import { offline } from "../lib/resource.js";
 import { link } from "../lib/router.js";
 import { html } from "../lib/view.js";
 
@@ -88,6 +89,7 @@ function sampleAge(processes) {
 /** @param {PageProps} props */
 export function OverviewPage({ info, fleet }) {
   const samples = useRecentSamples(info.fleet !== "off");
+  const isOffline = offline.use();
   const sample = samples.at(-1);
   const processes = sample?.processes ?? [];
   const counts = info.tracking ? trackedCounts : brokerCounts;
@@ -99,7 +101,7 @@ export function OverviewPage({ info, fleet }) {
     href: field === "dead" ? link("failures") : info.tracking ? link("jobs", { state }) : undefined,
   }));
   return html`
-    <${PageHeader} title="Overview" subtitle=${`${scope} ${sampleAge(processes)}`} />
+    <${PageHeader} title="Overview" subtitle=${`${scope} ${isOffline ? "" : sampleAge(processes)}`} />
     <${Problems} canSilence=${info.notifies && info.fleet !== "off" && !info.read_only && !info.access.processes && !info.access.types} />
     <${ScopeNote} info=${info} subject="Rates, timings and states cover" />
     <${Tiles} tiles=${tiles} />

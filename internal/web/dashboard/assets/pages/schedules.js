@@ -49,6 +49,18 @@ async function remove({ name }) {
   return `Deleted ${name}.`;
 }
 
+/** @param {Schedule} s */
+const definitionOf = (s) => JSON.stringify([s.type, s.process, s.cron, s.every, s.timezone, s.missed, s.payload?.text, s.meta?.text]);
+
+/**
+ * Keeps a form, which saves all its fields, from undoing what somebody has changed since it was opened.
+ * @param {Schedule} shown
+ */
+async function refuseIfChanged(shown) {
+  const stored = await request("GET", path`schedules/${shown.name}`).catch(() => shown); // Saving reports the error.
+  if (definitionOf(stored) !== definitionOf(shown)) throw new Error("Somebody has changed this schedule meanwhile. Close the form and edit it again.");
+}
+
 /**
  * Opens the form for a new schedule, or for changing one.
  * @param {string[]} processes
@@ -71,6 +83,7 @@ const edit = (processes, s) => openForm({
     <${JsonField} name="meta" label="Meta" rows=${2} text=${s?.meta?.text} />`,
   async submit({ payload, meta, ...fields }) {
     const body = { ...fields, payload: parseField(payload, "payload"), meta: parseField(meta, "meta") };
+    if (s) await refuseIfChanged(s);
     const { name } = await (s ? request("PUT", path`schedules/${s.name}?must_exist=true`, body) : request("POST", "schedules", body));
     return `Saved ${name}.`;
   },
