@@ -6,6 +6,7 @@ package database
 import (
 	"context"
 	"database/sql"
+	"reflect"
 
 	"github.com/goconsumer/consumer/internal/base/secret"
 	"github.com/goconsumer/consumer/internal/sqldb"
@@ -76,21 +77,30 @@ func NewTx(dialect Dialect, tx *sql.Tx) Tx {
 
 // PgxTx adapts a pgx.Tx. Its parameter only lists methods, so that this package does not link pgx.
 // Commit keeps a pool or a connection from being passed by mistake.
-func PgxTx[Result any, Row interface{ Scan(dest ...any) error }](tx interface {
+func PgxTx[Result any](tx interface {
 	Exec(ctx context.Context, query string, args ...any) (Result, error)
-	QueryRow(ctx context.Context, query string, args ...any) Row
 	Commit(ctx context.Context) error
 }) Tx {
-	return Tx{
-		Dialect: Postgres,
-		Exec: func(ctx context.Context, query string, args ...any) error {
-			_, err := tx.Exec(ctx, query, args...)
-			return err
-		},
-		Query: func(ctx context.Context, query string, args ...any) (text string, err error) {
-			err = tx.QueryRow(ctx, query, args...).Scan(&text)
-			return text, err
-		},
+	return Tx{Dialect: Postgres, Query: pgxQuery(tx), Exec: func(ctx context.Context, query string, args ...any) error {
+		_, err := tx.Exec(ctx, query, args...)
+		return err
+	}}
+}
+
+// pgxQuery returns nil unless tx has the QueryRow of pgx. No interface can list that method without naming pgx.Row.
+func pgxQuery(tx any) func(context.Context, string, ...any) (string, error) {
+	type row interface{ Scan(dest ...any) error }
+	if tx == nil {
+		return nil
+	}
+	queryRow := reflect.ValueOf(tx).MethodByName("QueryRow")
+	if !queryRow.IsValid() || !queryRow.Type().IsVariadic() || !queryRow.Type().Out(0).Implements(reflect.TypeFor[row]()) {
+		return nil
+	}
+	return func(ctx context.Context, query string, args ...any) (text string, err error) {
+		results := queryRow.CallSlice([]reflect.Value{reflect.ValueOf(ctx), reflect.ValueOf(query), reflect.ValueOf(args)})
+		err = results[0].Interface().(row).Scan(&text)
+		return text, err
 	}
 }
 
