@@ -233,7 +233,7 @@ func TestTheLoserOfARaceLeadsToTheWinner(t *testing.T) {
 		key := consumer.UniqueUntilFinished(string(level))
 		testenv.Must(t, pgx.BeginTxFunc(t.Context(), conn, pgx.TxOptions{IsoLevel: level}, func(tx pgx.Tx) error {
 			losers = append(losers, l.publish(client.WithTx(database.PgxTx(tx)), key))
-			if again := l.publish(client.WithTx(database.PgxTx(tx)), key); level != pgx.Serializable && again != losers[len(losers)-1] {
+			if level != pgx.Serializable && l.publish(client.WithTx(database.PgxTx(tx)), key) != losers[len(losers)-1] {
 				t.Errorf("at %s, a repeat in the transaction has got another id", level)
 			}
 			l.transact(client, true, func(c *consumer.Client) { winners = append(winners, l.publish(c, key, consumer.Delay(time.Hour))) })
