@@ -39,6 +39,7 @@ func TestAFleetIsUpgradedByTheStepsOfTheChangelog(t *testing.T) {
 	t.Run("PostgreSQL", func(t *testing.T) {
 		t.Parallel()
 		f := startFleet(postgresLab(t, binary), binary, "pg")
+		migrate(f.current) // beside the old hosts
 		f.replaceHosts()
 		f.check()
 	})
