@@ -69,7 +69,9 @@ func changeKeyLimit(ctx context.Context, c *Client, queue, key string, limit *Ke
 	if limit == nil {
 		return useService(c, func(service *wiring.Service) error { return limits.Reset(ctx, service, queue, key) })
 	}
-	return useService(c, func(service *wiring.Service) error { return limits.Set(ctx, service, queue, key, keylimit.Value(*limit)) })
+	return useService(c, func(service *wiring.Service) error {
+		return limits.Set(ctx, service, queue, key, keylimit.Value(*limit))
+	})
 }
 
 // KeyLimits returns all keys of a queue that have their own limits.

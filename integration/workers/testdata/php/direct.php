@@ -16,8 +16,9 @@ require 'Predis/autoload.php';
 $url = parse_url($address);
 $driver = ($url['scheme'] ?? '') === 'postgres' ? 'pgsql' : 'mysql';
 $database = ltrim($url['path'] ?? '', '/');
+$dsn = "$driver:host=$url[host];port=$url[port];dbname=$database";
 $connection = match ($kind) {
-    'PDO', 'Laravel' => new PDO("$driver:host=$url[host];port=$url[port];dbname=$database", $url['user'], $url['pass'] ?? '', [
+    'PDO', 'Laravel' => new PDO($dsn, $url['user'], $url['pass'] ?? '', [
         PDO::ATTR_ERRMODE => PDO::ERRMODE_SILENT,
     ]),
     'DBAL' => Doctrine\DBAL\DriverManager::getConnection([
