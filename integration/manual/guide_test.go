@@ -169,9 +169,11 @@ func TestTheGuideChangesAPayloadBetweenTwoDeploys(t *testing.T) {
 	project := newProject(e2e.NewBareLab(t, nil))
 	all := samples(t, "docs/guide/retries.md", "go")
 	code := sample.GoFile(all[len(all)-1], guideImports())
-	testenv.Must(t, os.WriteFile(filepath.Join(project, "invite_test.go"), []byte(code), 0o600))
+	dir := filepath.Join(project, "invite")
+	testenv.Must(t, os.Mkdir(dir, 0o700))
+	testenv.Must(t, os.WriteFile(filepath.Join(dir, "invite_test.go"), []byte(code), 0o600))
 	if !strings.Contains(code, "func Test") {
 		t.Fatalf("the last sample has no test:\n%s", code)
 	}
-	goCommand(t, project, "test", ".")
+	goCommand(t, project, "test", "./invite")
 }
