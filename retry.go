@@ -32,7 +32,7 @@ const (
 )
 
 // Retry gives the type of a [Define] its retry policy. The worker that has the definition's handler applies it to every
-// job of the type, whoever has published that. A field that is not set comes from the queue's policy, and an entry
+// job of the type, from any publisher. A field that is not set comes from the queue's policy, and an entry
 // for the type in QueueConfig.RetryTypes, or in retry_types of the config file, replaces the whole policy.
 func Retry(policy RetryPolicy) PublishOption {
 	return func(d *draft) error {
