@@ -116,6 +116,11 @@ type Binding struct {
 	StopOnOutage bool
 	// Subscriber is set only for a source.
 	Subscriber Subscriber
+	// IsTopic means that Queue names a topic of the broker, which copies each message to all its subscribers. A topic has
+	// no source, and its messages have no delay. Only a transport with ConfigureTopic gets such a binding.
+	IsTopic bool
+	// Topics are the topics whose events the process receives beside the jobs of its queue. Each has IsTopic set.
+	Topics []Binding
 
 	// parser is set by Parser.Bind if the queue is keyed.
 	parser *Parser

@@ -34,6 +34,10 @@ type Transport struct {
 	// driver receives as Binding.Options. A reload restarts the process when they
 	// are not deeply equal to the previous ones.
 	Configure func(Process) any
+	// TopicKeys and ConfigureTopic are Keys and Configure for a topic; see core.Binding.IsTopic. A broker that
+	// copies no messages has neither, and each process of a topic is then sent a copy.
+	TopicKeys      []schema.Key
+	ConfigureTopic func(Process) any
 	// CheckURL validates a URL without connecting. The error continues the sentence
 	// "transports.NAME.url ..." and must not quote the URL, which may hold a password.
 	CheckURL func(url string) error
