@@ -206,7 +206,6 @@ func repeatedCrashes(k *kit) {
 			return len(l.runsOf("")) >= (round+1)*n/(rounds+1)
 		})
 		w.crash()
-		k.checkNoLoss()
 	}
 	k.start(hs)
 	k.awaitFinished(k.limits.Recovery + 2*k.limits.Patience)

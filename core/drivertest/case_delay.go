@@ -103,7 +103,6 @@ func delayedOutliveCrashes(k *kit) {
 		})
 		w.crash()
 	}
-	k.checkNoLoss()
 	k.start(handlers{"kit.job": succeed})
 	k.awaitFinished(k.limits.Recovery + k.limits.Patience)
 	k.awaitEmpty()

@@ -21,8 +21,8 @@ type Harness interface {
 	// affect the broker: its methods fail or block until their context is done. The suite
 	// still closes its sources, which must not block.
 	Crash(t testing.TB, d core.Driver)
-	// Held returns the contents of a queue without modifying it. It should bypass the driver
-	// where possible.
+	// Held returns the contents of a queue and leaves them there. It should bypass the driver
+	// where possible. It may raise the delivery counts of a broker that cannot browse.
 	Held(t testing.TB, b core.Binding) Held
 	// Limits returns the driver's documented bounds.
 	Limits() Limits

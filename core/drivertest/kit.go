@@ -224,6 +224,9 @@ func (k *kit) awaitEmpty() {
 
 // checkNoLoss waits until every published job is finished or at the broker. The broker may
 // need time to requeue the deliveries of a closed connection.
+//
+// It must not precede a worker that has a backlog to finish; awaitFinished finds a lost job there. RabbitMQ counts
+// each read as a crash, so the worker would take every job for a poison job, and run them one at a time.
 func (k *kit) checkNoLoss() {
 	k.Helper()
 	k.await("every job is finished or at the broker", k.limits.Patience, func() bool {
