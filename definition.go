@@ -17,7 +17,7 @@ type Definition[P any] struct {
 }
 
 // Define returns the definition of a job type. The options apply to each of its jobs, and may include [Retry].
-// With a config file, queue is the name of a process.
+// With a config file, queue is the name of a process. To publish an event, it is the name of a topic; see [WithTopic].
 func Define[P any](queue, jobType string, defaults ...PublishOption) Definition[P] {
 	return Definition[P]{queue, jobType, definedWith(defaults)}
 }

@@ -42,7 +42,7 @@ func applyOptions(publishers *host.Publishers, entry schedule.Schedule) (schedul
 	if !hasOptions {
 		return entry, nil
 	}
-	process, err := publishers.Process(entry.Process)
+	process, err := publishers.Destination(entry.Process)
 	if err != nil {
 		return entry, err
 	}

@@ -37,7 +37,7 @@ type opener struct {
 }
 
 func newOpener(options []Option) *opener {
-	s := &settings{logger: slog.Default(), registry: core.NewRegistry(), queues: map[string]QueueConfig{}}
+	s := &settings{logger: slog.Default(), registry: core.NewRegistry(), queues: map[string]QueueConfig{}, topics: map[string]TopicConfig{}}
 	for _, apply := range options {
 		apply(s)
 	}
@@ -65,11 +65,16 @@ func (o *opener) openDriver(driver core.Driver, role host.Role) (*wiring.Service
 	}
 	cfg := &config.Config{Transports: []processes.Endpoint{{Name: driverTransport}}}
 	drivers := map[string]core.Driver{driverTransport: driver}
+	if err := o.addTopics(cfg, driver); err != nil {
+		return nil, err
+	}
 	names := slices.AppendSeq(slices.Clone(o.consume), maps.Keys(o.queues))
+	names = consumedQueues(cfg, slices.AppendSeq(names, maps.Keys(o.topics)))
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
-		process := newProcess(o.queues[name], name, driver, o.logger)
-		if err := validateQueue(o.queues[name], process); err != nil {
+		queue, err := followTopics(o.queues[name], name, cfg, driver)
+		process := newProcess(queue, name, driver, o.logger)
+		if err := cmp.Or(err, validateQueue(queue, process), cfg.Subscribe(process)); err != nil {
 			return nil, core.Setupf("queue %s: %s", name, err)
 		}
 		cfg.Processes = append(cfg.Processes, process)
@@ -107,6 +112,8 @@ func (o *opener) loadFile(path string, transports []transport.Transport, partial
 	switch {
 	case len(transports) == 0:
 		return nil, core.Setupf("load %s: no transports given; pass all.Transports(), or a list with redis.Transport() or another one", path)
+	case len(o.topics) > 0:
+		return nil, core.Setupf("WithTopic cannot be combined with a config file: put the topic into %s", path)
 	case len(o.queues) > 0:
 		return nil, core.Setupf("WithQueue cannot be combined with a config file: put the settings into %s", path)
 	}

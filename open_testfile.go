@@ -34,6 +34,9 @@ func (o *opener) openFileOn(driver core.Driver, path string, transports []transp
 	for _, endpoint := range cfg.Transports {
 		drivers[endpoint.Name] = driver
 	}
+	for _, topic := range cfg.Topics {
+		topic.Transport = cfg.Transports[0].Name // A topic of copies may have none.
+	}
 	defaults := processes.DefaultSpec()
 	for _, process := range cfg.Processes {
 		process.Replicas = 1

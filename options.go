@@ -22,6 +22,7 @@ type settings struct {
 	registry  *core.Registry
 	hooks     processes.Hooks
 	queues    map[string]QueueConfig
+	topics    map[string]TopicConfig
 	consume   []string
 	formats   []format.Format
 	schedules []Schedule
@@ -78,7 +79,7 @@ func WithFormats(formats ...format.Format) Option {
 	return func(s *settings) { s.formats = append(s.formats, formats...) }
 }
 
-// Consume adds queues to a Worker. For [LoadWorker] it selects processes of the file.
+// Consume adds queues to a Worker. For [LoadWorker] it selects processes of the file. A topic stands for its subscribers.
 func Consume(queues ...string) Option {
 	return func(s *settings) { s.consume = append(s.consume, queues...) }
 }

@@ -96,7 +96,10 @@ func prepare(publishers *host.Publishers, queue string, requests []Request) ([]c
 	if queue == "" {
 		return nil, fmt.Errorf("%w: the queue name is empty", ErrInvalid)
 	}
-	process, err := publishers.Process(queue)
+	process, err := publishers.Destination(queue)
+	if err == nil {
+		err = publishers.CheckDestination(process)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -119,11 +122,11 @@ func prepare(publishers *host.Publishers, queue string, requests []Request) ([]c
 
 func buildJob(r Request, publishers *host.Publishers, process *config.Process) (core.Outgoing, error) {
 	job, err := core.NewJob(r.Type, r.Payload)
-	if err != nil || len(r.Options) == 0 {
+	if err != nil || (len(r.Options) == 0 && process.Topic == nil) {
 		return core.Outgoing{Job: job}, err
 	}
-	d := &draft{Outgoing: core.Outgoing{Job: job}, isOrdered: process.Ordering != core.OrderingNone}
-	d.hasState = publishers.Config().State != nil
+	d := &draft{Outgoing: core.Outgoing{Job: job}, isOrdered: process.Topic != nil || process.Ordering != core.OrderingNone}
+	d.hasState = process.Topic != nil || publishers.Config().State != nil // The subscribers of a topic have their own stores.
 	d.hasIdempotencyTTL = process.IdempotencyTTL != 0
 	for _, apply := range r.Options {
 		if err := apply(d); err != nil {

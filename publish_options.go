@@ -55,7 +55,7 @@ func At(t time.Time) PublishOption {
 func Priority(level core.Priority) PublishOption { return Meta("priority", level.String()) }
 
 // Key runs jobs with the same key in the order in which they were published. The queue
-// needs an ordering, which Kafka has by default; see QueueConfig.Ordering.
+// needs an ordering, which Kafka has by default; see QueueConfig.Ordering. An event of a topic carries its key in any case.
 func Key(key string) PublishOption {
 	return func(d *draft) error {
 		switch {
@@ -119,7 +119,7 @@ func keyText(key string) string {
 
 // checkDraft validates the combination of all options.
 func checkDraft(d *draft, publishers *host.Publishers, process *config.Process) error {
-	if d.limitsAttempts {
+	if d.limitsAttempts && (process.Topic == nil || d.Job.MaxAttempts < 1) { // Each subscriber of a topic has its own limit.
 		policy, err := host.RetryPolicy(process)
 		if err != nil {
 			return err

@@ -109,6 +109,9 @@ type QueueConfig struct {
 
 	// Types limits the queue to these job types or patterns. The default is every handler.
 	Types []string
+	// IgnoreTypes are the job types or patterns to discard without running them, such as the events of a topic that this
+	// subscriber does not want.
+	IgnoreTypes []string
 	// RetryTypes holds retry policies by job type or pattern. Zero fields come from Retry.
 	RetryTypes map[string]RetryPolicy
 	// By default, a job that has no handler or does not fit it waits for a deploy until its retries would end.
@@ -191,6 +194,7 @@ func (q QueueConfig) spec(name string) processes.Spec {
 	spec.Restart.Limit = cmp.Or(q.Restart.Limit, spec.Restart.Limit)
 	spec.Recycle = processes.Recycle{Jobs: q.Recycle.Jobs, After: q.Recycle.After}
 	spec.Types = q.Types
+	spec.IgnoreTypes = q.IgnoreTypes
 	spec.FairBy = q.FairBy
 	spec.OrderBy = q.OrderBy
 	spec.StopOnOutage = q.StopOnOutage

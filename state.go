@@ -10,15 +10,15 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/feature/unique"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/duplicate"
 	"github.com/goconsumer/consumer/internal/shared/schedule"
 	"github.com/goconsumer/consumer/processes"
 )
 
 // ErrDuplicate means that a job was not published because its [Unique] key is taken. The
 // id that is returned with it belongs to the first job.
-var ErrDuplicate = unique.ErrDuplicate
+var ErrDuplicate = duplicate.ErrDuplicate
 
 // RateLimit spaces the starts of a queue's jobs evenly, across all workers.
 type RateLimit struct {

@@ -49,6 +49,7 @@ func (q QueueConfig) fields() []queueField {
 		{"recycle.after", "Recycle.After", q.Recycle.After},
 		{"idempotency.ttl", "IdempotencyTTL", q.IdempotencyTTL},
 		{"accept", "Accept", nil},
+		{"ignore_types", "IgnoreTypes", nil},
 		{"priority", "Priorities", nil},
 		{"default_job_type", "DefaultJobType", nil},
 		{"debounce", "DebounceMaxWait", nil},

@@ -102,11 +102,11 @@ func (o *opener) run(ctx context.Context, w *Worker) error {
 		return err
 	}
 	service.Hooks.RegistryOf = set.Hooks.RegistryOf
-	picked, err := host.Pick(service.Config(), o.consume, service.Logger())
+	picked, err := host.Pick(service.Config(), consumedQueues(service.Config(), o.consume), service.Logger())
 	if err != nil {
 		return err
 	}
-	if len(picked) == 0 {
+	if len(picked) == 0 && len(service.Config().Topics) == 0 { // A publisher may run only the relay and schedules.
 		return core.Setupf("no process is enabled in %s", service.Config().Path)
 	}
 	set.Warn(service, picked, consumeHint)

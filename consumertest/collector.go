@@ -19,23 +19,28 @@ const maxRuns = 10_000
 
 // collector builds the results of the jobs under test from a worker's events.
 type collector struct {
-	keyOf func(*core.Job) string // the job's id, unless it is replaced before the worker runs
-	done  func()                 // called when all jobs have ended, or one has had maxRuns
+	keyOf func(process string, job *core.Job) string // the job's id, unless it is replaced before the worker runs
+	done  func()                                     // called when all jobs have ended, or one has had maxRuns
 
 	mu sync.Mutex
 	// results has an entry for the keyOf of each job under test. It is filled before the worker runs.
 	results map[string]*Result
 	left    int
-	// running maps deliveries to their index in Attempts. A retry can start before the
-	// previous run is reported as finished.
-	running map[*core.Job]int
+	// running has the run of each delivery. A retry can start before the previous run is reported as finished.
+	running map[*core.Job]run
+}
+
+// run is an index in the Attempts of a result.
+type run struct {
+	result *Result
+	index  int
 }
 
 // newCollector must be called before the handlers are registered, so that its middleware is outermost.
 func newCollector(worker *consumer.Worker, jobs int, done func()) *collector {
 	c := &collector{
-		keyOf: func(job *core.Job) string { return job.ID }, done: done,
-		results: map[string]*Result{}, left: jobs, running: map[*core.Job]int{},
+		keyOf: func(_ string, job *core.Job) string { return job.ID }, done: done,
+		results: map[string]*Result{}, left: jobs, running: map[*core.Job]run{},
 	}
 	handlers.Of(worker).Listeners = []core.Listener{c.listen}
 	worker.Use(c.keepError)
@@ -49,10 +54,9 @@ func (c *collector) keepError(next core.Handler) core.Handler {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		delivered := core.DeliveredJob(ctx)
-		if i, running := c.running[delivered]; running {
-			result := c.results[c.keyOf(delivered)]
-			result.Attempts[i].Err = err
-			result.Checkpoint = stepctx.WithCurrentCheckpoint(ctx, job).Checkpoint().Value
+		if run, isRunning := c.running[delivered]; isRunning {
+			run.result.Attempts[run.index].Err = err
+			run.result.Checkpoint = stepctx.WithCurrentCheckpoint(ctx, job).Checkpoint().Value
 		}
 		return err
 	}
@@ -64,13 +68,13 @@ func (c *collector) listen(e *core.Event) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	r := c.results[c.keyOf(e.Job)]
+	r := c.results[c.keyOf(e.Process, e.Job)]
 	if r == nil {
 		return
 	}
 	switch {
 	case e.Kind == eventkind.Started:
-		c.running[e.Job] = len(r.Attempts)
+		c.running[e.Job] = run{result: r, index: len(r.Attempts)}
 		r.Attempts = append(r.Attempts, Attempt{})
 		if len(r.Attempts) == maxRuns {
 			c.done()
@@ -86,9 +90,9 @@ func (c *collector) finishLocked(r *Result, e *core.Event) {
 	if e.ErrText != "" {
 		err = errors.New(e.ErrText)
 	}
-	if i, ran := c.running[e.Job]; ran {
-		err = cmp.Or(r.Attempts[i].Err, err)
-		r.Attempts[i] = Attempt{Number: e.Job.Attempt, Outcome: e.Outcome, Err: err, Delay: e.Delay}
+	if run, ran := c.running[e.Job]; ran {
+		err = cmp.Or(r.Attempts[run.index].Err, err)
+		r.Attempts[run.index] = Attempt{Number: e.Job.Attempt, Outcome: e.Outcome, Err: err, Delay: e.Delay}
 		delete(c.running, e.Job)
 	}
 	if e.Outcome != Succeeded && e.Outcome != Dead && e.Outcome != Discarded {

@@ -144,6 +144,12 @@ func (p port) enqueue(body []byte, start core.Checkpoint) []error {
 		}
 		body = job.WithCheckpoint(start).Append(nil)
 	}
-	p.broker.Push(p.queue, body)
+	queues := []string{p.queue}
+	if topic := p.config.Topic(p.queue); topic != nil {
+		queues = topic.Topic.Processes
+	}
+	for _, queue := range queues {
+		p.broker.Push(queue, body)
+	}
 	return nil
 }

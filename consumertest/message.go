@@ -22,7 +22,7 @@ func RunMessage(t testing.TB, register func(*consumer.Worker), process string, m
 	result := &Result{Published: recorder}
 	events := newCollector(worker, 1, stop)
 	// The job's id is known only once it is decoded, and no other job runs.
-	events.keyOf = func(*core.Job) string { return "" }
+	events.keyOf = func(string, *core.Job) string { return "" }
 	events.results[""] = result
 	register(worker)
 	skipBulkWaits(worker, 1)

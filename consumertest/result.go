@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -37,6 +39,22 @@ type Result struct {
 	Checkpoint json.RawMessage
 	// Published holds the jobs and workflows of all attempts.
 	Published *Recorder
+	// Subscribers has the result of each subscriber, if the job is an event of a topic. The other fields then describe
+	// the first subscriber whose event is dead. Without one, they describe the first that has succeeded.
+	Subscribers map[string]*Result
+}
+
+// sumUp fills in the result of an event from those of its subscribers.
+func (r *Result) sumUp(subscribers []string) {
+	for _, outcome := range []Outcome{Dead, Succeeded, Discarded} {
+		for _, name := range subscribers {
+			if own := *r.Subscribers[name]; own.Outcome == outcome {
+				own.Subscribers = r.Subscribers
+				*r = own
+				return
+			}
+		}
+	}
 }
 
 // Attempt is one run of a handler.
@@ -52,6 +70,12 @@ type Attempt struct {
 // String lists the outcome and the attempts, for failure messages.
 func (r *Result) String() string {
 	var b strings.Builder
+	if len(r.Subscribers) > 0 {
+		for _, name := range slices.Sorted(maps.Keys(r.Subscribers)) {
+			fmt.Fprintf(&b, "%s: %s\n", name, r.Subscribers[name])
+		}
+		return strings.TrimSuffix(b.String(), "\n")
+	}
 	b.WriteString(string(r.Outcome))
 	if r.Reason != "" {
 		fmt.Fprintf(&b, " (%s)", r.Reason)

@@ -17,6 +17,8 @@ import (
 // discarded or becomes a dead letter. Jobs that the handler publishes are recorded and do
 // not run. Pass [Config], or the consumer.WithQueue options that production uses.
 //
+// An event of a topic runs in each of its subscribers; see Result.Subscribers.
+//
 // Delays, bulk waits, rate limits and concurrency limits are skipped. The clock is real, so the handler
 // may use databases and HTTP servers. To test a timeout without waiting, call Run inside synctest.Test.
 //
@@ -44,7 +46,9 @@ func runJobs[P any](t testing.TB, register func(*consumer.Worker), job consumer.
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	worker, recorder := newWorker(t, job.Queue(), options)
-	events := newCollector(worker, len(payloads), stop)
+	subscribers := subscribersOf(t, worker, job.Queue())
+	events := newCollector(worker, len(payloads)*len(subscribers), stop)
+	events.keyOf = func(process string, job *core.Job) string { return process + " " + job.ID }
 	register(worker)
 	skipBulkWaits(worker, len(payloads))
 
@@ -54,14 +58,39 @@ func runJobs[P any](t testing.TB, register func(*consumer.Worker), job consumer.
 		if err != nil {
 			t.Fatalf("consumertest: %v", err)
 		}
-		if events.results[id] != nil {
-			t.Fatalf("consumertest: two jobs have the id %s: remove consumer.ID from the definition", id)
+		results[i] = &Result{Published: recorder, Subscribers: map[string]*Result{}}
+		for _, process := range subscribers {
+			key := events.keyOf(process, &core.Job{ID: id})
+			if events.results[key] != nil {
+				t.Fatalf("consumertest: two jobs have the id %s: remove consumer.ID from the definition", id)
+			}
+			events.results[key] = &Result{Published: recorder}
+			results[i].Subscribers[process] = events.results[key]
 		}
-		results[i] = &Result{Published: recorder}
-		events.results[id] = results[i]
 	}
 	runToEnd(ctx, t, worker, events)
+	for i, result := range results {
+		if own, isQueue := result.Subscribers[job.Queue()]; isQueue {
+			results[i] = own
+		} else {
+			result.sumUp(subscribers)
+		}
+	}
 	return results
+}
+
+// subscribersOf returns the processes of a topic, or else the queue itself.
+func subscribersOf(t testing.TB, worker *consumer.Worker, queue string) []string {
+	t.Helper()
+	service, _ := wiring.ServiceOf(worker.Client()) // newWorker has checked it.
+	topic := service.Config().Topic(queue)
+	if topic == nil {
+		return []string{queue}
+	}
+	if len(topic.Topic.Processes) == 0 {
+		t.Fatalf("consumertest: topic %s lists no subscriber, so no handler would run", queue)
+	}
+	return topic.Topic.Processes
 }
 
 // runToEnd runs the worker until the collector has ended ctx.

@@ -47,7 +47,7 @@ func RunStep[P any](t testing.TB, register func(*consumer.Worker), job consumer.
 	defer end()
 	run := &StepRun{Result: Result{Published: recorder}}
 	events := newCollector(worker, 1, end)
-	events.keyOf = stepName
+	events.keyOf = func(_ string, job *core.Job) string { return stepName(job) }
 	events.results[stepUnderTest] = &run.Result
 	// This comes before the user's middleware, so that the latter sees only the step under test.
 	worker.Use(needs.answer, run.recordSkips)

@@ -45,6 +45,9 @@ type EngineConfig struct {
 	FailUnregistered  bool // dead-letter it at once
 	SkipUnregistered  bool // discard it if it has no handler
 
+	// IgnoreTypes are the job types or patterns that are discarded without running, whichever handlers there are.
+	IgnoreTypes []string
+
 	// HoldFailed keeps a job that would become a dead letter first in its key, until an operator retries or cancels it.
 	// It needs RetryStrict, and an extension with Stage.Resumed.
 	HoldFailed bool

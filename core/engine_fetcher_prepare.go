@@ -115,6 +115,12 @@ func (f *fetcher) prepare(t *task, now time.Time) (d Decision, decided bool) {
 	policy := &f.settings.policy
 	// A job that is too large gets its stages too, so that its dead letter can be replayed.
 	if t.malformed == nil {
+		if ignores(f.settings.IgnoreTypes, t.job.Type) {
+			if !t.isNew { // A copy from a topic has a record, and may hold a unique key.
+				f.stages.assign(t)
+			}
+			return ignored(t.job), true
+		}
 		handler, pattern := f.settings.Handlers.Lookup(t.job.Type)
 		if handler == nil && t.isNew && policy.skips(t.job) { // no feature has seen it, and none needs to
 			if d := t.decideUnregistered(); d.Verdict == VerdictDone {
@@ -163,8 +169,8 @@ func (f *fetcher) prepare(t *task, now time.Time) (d Decision, decided bool) {
 // reportIgnoredPriority emits eventkind.PriorityIgnored for the first delivery of a job.
 func (f *fetcher) reportIgnoredPriority(t *task) {
 	priority, set := t.job.Meta.Priority()
-	ignored := set && priority != PriorityNormal && f.settings.Binding.Priority == PriorityNone
-	if ignored && t.job.Attempt <= 1 && t.job.Meta.Deferred() == 0 {
+	isIgnored := set && priority != PriorityNormal && f.settings.Binding.Priority == PriorityNone
+	if isIgnored && t.job.Attempt <= 1 && t.job.Meta.Deferred() == 0 {
 		f.events.emitTask(eventkind.PriorityIgnored, t, nil)
 	}
 }

@@ -1,8 +1,10 @@
 package core
 
 import (
+	"slices"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/glob"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 )
 
@@ -24,6 +26,15 @@ func (p *Policy) unregistered(job *Job, blocksKey bool) Decision {
 }
 
 func unregisteredText(job *Job) string { return "unregistered jobType: " + job.Type }
+
+func ignores(patterns []string, jobType string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool { return glob.Match(pattern, jobType) })
+}
+
+// ignored discards a job of one of EngineConfig.IgnoreTypes. It is counted and logged like a skipped one.
+func ignored(job *Job) Decision {
+	return Decision{Verdict: VerdictDone, Outcome: OutcomeDiscarded, Reason: jobrun.ReasonUnregistered, Error: "ignored jobType: " + job.Type}
+}
 
 // skips reports whether a job is discarded if no host has a handler for it.
 func (p *Policy) skips(job *Job) bool { return p.SkipUnregistered || job.Optional }

@@ -106,6 +106,7 @@ func (p *process) engineConfig(r *replica, driver core.Driver, publisher *core.P
 		RetryUnregistered: p.spec.RetryUnregistered,
 		SkipUnregistered:  p.spec.SkipUnregistered,
 		FailUnregistered:  p.spec.FailUnregistered,
+		IgnoreTypes:       p.spec.IgnoreTypes,
 		HoldFailed:        p.spec.HoldFailed,
 
 		DeadSink:  sink,
@@ -129,6 +130,7 @@ func (p *process) binding(i int) core.Binding {
 		DeadLetters: p.spec.DeadLetter.DeadLetterPolicy,
 		Accept:      p.spec.Accept,
 		Options:     p.spec.Options,
+		Topics:      p.spec.Topics,
 		Logger:      p.host.opts.Logger.With("process", p.spec.Name, "transport", p.spec.Transport, "replica", i),
 
 		RetryOrderIsAssumed: p.spec.RetryOrderIsAssumed,

@@ -9,7 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
-	"github.com/goconsumer/consumer/internal/feature/unique"
+	"github.com/goconsumer/consumer/internal/shared/duplicate"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -182,7 +182,7 @@ func (m model) operationsSucceed() {
 			m.expect(e, false, "%s/%s still has a waiter", e.job.process, e.job.id)
 			continue
 		}
-		isAnswer := e.err == nil || e.refused() || errors.Is(e.err, unique.ErrDuplicate) || errors.Is(e.err, tracking.ErrFailed)
+		isAnswer := e.err == nil || e.refused() || errors.Is(e.err, duplicate.ErrDuplicate) || errors.Is(e.err, tracking.ErrFailed)
 		reason := excuseIf(m.isDown(e.begin, e.end, m.serversOf(e)...), "a server was away during the operation")
 		m.expectUnless(reason, e, isAnswer, "%s at %s failed without a fault: %v", e.action, m.clock(e.begin), e.err)
 	}

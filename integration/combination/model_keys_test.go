@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/goconsumer/consumer/internal/feature/unique"
+	"github.com/goconsumer/consumer/internal/shared/duplicate"
 	"github.com/goconsumer/consumer/internal/state"
 )
 
@@ -72,7 +72,7 @@ func (m model) uniqueKeysHaveOneOwner() {
 		key := e.job.uniqueScope()
 		owner := m.ownerOf(key, e.index)
 		switch {
-		case errors.Is(e.err, unique.ErrDuplicate):
+		case errors.Is(e.err, duplicate.ErrDuplicate):
 			m.expectUnless(m.mayForgetRelease(key, e.index), e, m.mayOwnKey(owner, e.index),
 				"%s was rejected at %s for a free key, last owned by %s", e.job.id, m.clock(e.begin), owner)
 		case e.err == nil && owner != nil:
@@ -92,7 +92,7 @@ func (m model) keysLastUntilFinished() {
 		if owner == nil {
 			continue
 		}
-		if errors.Is(e.err, unique.ErrDuplicate) {
+		if errors.Is(e.err, duplicate.ErrDuplicate) {
 			isTaken := !m.hasFreedKey(owner, e.begin)
 			m.expectUnless(cmp.Or(m.mayKeepKey(owner, e.begin), m.mayForgetRelease(key, e.index)), e, isTaken,
 				"%s was rejected at %s although %s had finished", e.job.id, m.clock(e.begin), owner)

@@ -7,4 +7,7 @@ import "github.com/goconsumer/consumer/core"
 type Broadcaster interface {
 	// ShareSource reports whether the settings of two bindings let one message reach both. It does not connect.
 	ShareSource(a, b core.Binding) bool
+	// HasSharedEntry reports whether the settings of a binding show that others may read the exchange or topic which is
+	// named as the destination of its jobs. It does not connect.
+	HasSharedEntry(b core.Binding) bool
 }

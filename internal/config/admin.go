@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -35,7 +36,7 @@ func adminKey() schema.Key {
 			{Name: "token", Type: schema.String(), Secret: true, Doc: "The bearer token."},
 			{Name: "scopes", List: schema.Enum(string(access.Publish), string(access.Read), string(access.Operate), string(access.Signal), string(access.Support)), Doc: "What it may do. operate includes read and signal. support is read without the contents of jobs, and stands alone."},
 			{Name: "show", List: schema.NonEmpty(), Doc: "The fields that the scope support may see and filter by, such as payload.orderId or meta.tenantId."},
-			{Name: "processes", List: schema.Name(), Doc: "The processes that it may see and change. The default is all."},
+			{Name: "processes", List: schema.Name(), Doc: "The processes that it may see and change, and the topics that it may publish to. The default is all."},
 			{Name: "types", List: schema.NonEmpty(), Doc: "The job types or patterns that it may publish, follow and change. The default is all."},
 			{Name: "user_header", Type: schema.NonEmpty(), Doc: "Marks the token of a sign-in proxy. The audit trail takes the user from this header, such as X-Forwarded-Email."},
 		}}},
@@ -77,7 +78,7 @@ func loadTokens(s section, main string) (tokens []access.Token) {
 		warnOfShortToken(child)
 		tokens = append(tokens, token)
 	}
-	processes := s.loader.root.at("processes").childNames()
+	processes := slices.Concat(s.loader.root.at("processes").childNames(), s.loader.root.at("topics").childNames())
 	for _, fault := range access.Check(tokens, main, processes) {
 		token := s.child(fault.Token)
 		if !token.isInvalid(fault.Key) {

@@ -41,6 +41,7 @@ func (p *Process) Check() (mistakes []Mistake) {
 	if p.ConcurrencyLimit.Limit == 0 && p.ConcurrencyLimit.By != "" {
 		add("concurrency_limit", errors.New("has no limit"))
 	}
+	add("ignore_types", p.checkIgnored())
 	add("debounce", p.Debounce.check())
 	add("rate_limit", p.RateLimit.Check())
 	return mistakes

@@ -26,6 +26,7 @@ type Config struct {
 	Path       string
 	Transports []processes.Endpoint // may hold passwords
 	Processes  []*Process
+	Topics     []*Process // Each has a Topic.
 	Handlers   []Handler
 	Admin      *Admin // nil: no admin server
 	NotifyURL  string // It is a secret. Empty means off.
@@ -115,7 +116,7 @@ func (c *Config) Process(name string) *Process {
 // all other problems of the file as warnings. nil names every enabled process.
 func (c *Config) Select(names []string) (errs, warnings Errors) {
 	selected := map[string]bool{}
-	for _, p := range c.Processes {
+	for _, p := range c.Destinations() {
 		runsByDefault := names == nil && p.Enabled
 		selected[p.Name] = runsByDefault || slices.Contains(names, p.Name)
 	}

@@ -122,7 +122,7 @@ func (l *loader) mayBeRedis(e processes.Endpoint) bool {
 // reportUnusedEndpoints turns the errors of endpoints without a process into warnings.
 func (l *loader) reportUnusedEndpoints() {
 	for _, e := range l.config.Transports {
-		if !slices.ContainsFunc(l.config.Processes, func(p *Process) bool { return p.Transport == e.Name }) {
+		if !slices.ContainsFunc(l.config.Destinations(), func(p *Process) bool { return p.Transport == e.Name }) {
 			l.addProblem("", l.endpointErrors[e.Name]...)
 		}
 	}

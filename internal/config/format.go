@@ -15,6 +15,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/nearest"
 	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/base/valuekind"
+	"github.com/goconsumer/consumer/internal/eventformat"
 	"github.com/goconsumer/consumer/internal/shared/jobmeta"
 	"github.com/goconsumer/consumer/transport/schema"
 )
@@ -99,8 +100,8 @@ func checkLimitKey(s section, key string) {
 	}
 }
 
-// loadFormat sets the process's envelope format or its decoder.
-func (l *loader) loadFormat(p *Process) {
+// loadFormat sets the process's envelope format or its decoder. events is the format of its topics.
+func (l *loader) loadFormat(p *Process, events eventformat.Format) {
 	s := p.section
 	name := get[string](s, "format")
 	if name == string(core.FormatJob) || name == string(core.FormatDelayQueue) {
@@ -115,7 +116,10 @@ func (l *loader) loadFormat(p *Process) {
 	defer l.copyFilesTo(revision)() // such as a certificate, whose path may stay the same
 	decoder := format.Raw()
 	used := []string{"format", "mapping"}
-	if f, linked := l.findFormat(name); linked {
+	if name == events.Name {
+		decoder = events.Decoder()
+		fmt.Fprintf(revision, "%q %q\n", events.TypeHeader, events.IDHeader)
+	} else if f, linked := l.findFormat(name); linked {
 		decoder = f.Configure(view)
 		used = append(used, keyNames(f.Keys)...)
 	} else if name != formatRaw {

@@ -21,6 +21,7 @@ func fileKeys(opts Options) []schema.Key {
 		endpointsKey(opts),
 		{Name: "defaults", Keys: process, Doc: "Values for every process that does not set them."},
 		{Name: "processes", Each: &schema.Key{Name: "process", Keys: append(slices.Clip(process), ownHandlersKey())}, Doc: "Named consumers. Each reads one queue on one transport."},
+		topicsKey(opts),
 		handlersKey(),
 		adminKey(),
 		notifyKey(),

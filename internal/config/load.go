@@ -60,6 +60,7 @@ func (l *loader) goHandlers() *core.Registry {
 func (l *loader) loadSections() {
 	l.loadEndpoints()
 	l.loadHandlers(l.root.at("handlers"), "", l.registry)
+	l.loadTopics()
 	l.loadProcesses()
 	l.loadAdmin()
 	l.loadNotify()

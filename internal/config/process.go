@@ -20,6 +20,9 @@ type Process struct {
 	Family string
 	Traits transport.Traits `json:"-"` // It follows from Family.
 
+	// Topic is set only in the entries of Config.Topics. Those use the name, the transport, the queue and the options.
+	Topic *Topic `json:"-"`
+
 	DecoderName     string // the format of a process with a Decoder
 	DecoderRevision string // changes with the Decoder's settings
 
@@ -58,7 +61,7 @@ func (l *loader) loadProcesses() {
 		s.defaults = defaults.own
 		l.config.Processes = append(l.config.Processes, l.loadProcess(s))
 	}
-	if len(l.config.Processes) == 0 && len(l.errs) == 0 {
+	if len(l.config.Destinations()) == 0 && len(l.errs) == 0 {
 		l.errorf(fileStart, "there are no processes; name at least one under processes:")
 	}
 }
@@ -66,9 +69,12 @@ func (l *loader) loadProcesses() {
 func (l *loader) loadProcess(s section) *Process {
 	s.require("transport", "queue")
 	p := &Process{Spec: processes.Spec{Name: s.name}, Enabled: get[bool](s, "enabled"), section: s}
-	t, configured := l.configureTransport(p) // first, because it may change defaults
+	// These two come first, because they may change defaults.
+	events := l.followTopics(p)
+	t, configured := l.configureTransport(p)
 	p.loadSpec(s)
-	l.loadFormat(p)
+	l.loadFormat(p, events)
+	l.subscribe(p)
 	p.loadRetry(s)
 	p.loadStateFeatures()
 	p.loadCircuitBreaker()
@@ -100,6 +106,7 @@ func (p *Process) loadSpec(s section) {
 	p.Transport = get[string](s, "transport")
 	p.Queue = get[string](s, "queue")
 	p.Types = getStrings(s, "types")
+	p.IgnoreTypes = getStrings(s, "ignore_types")
 	p.Replicas = get[int](s, "replicas")
 	p.Concurrency = get[int](s, "concurrency")
 	p.Priority = core.PriorityMode(get[string](s, "priority"))

@@ -26,6 +26,7 @@ func queueKeys() []schema.Key {
 		{Name: "transport", Type: schema.Name(), Doc: "Name of an entry in transports. Required."},
 		{Name: "queue", Type: schema.NonEmpty(), Doc: "Name of the list, queue or topic. Required."},
 		{Name: "types", List: schema.NonEmpty(), Doc: "Job types or patterns to run. The default is every registered type."},
+		{Name: "ignore_types", List: schema.NonEmpty(), Doc: "Job types or patterns to discard without running them, such as the events of a topic that this subscriber does not want."},
 		{Name: "replicas", Type: schema.Int(1, 1000), Default: d.Replicas, Doc: "Independent consumers on this host."},
 		{Name: "concurrency", Type: schema.Int(1, 100_000), Default: d.Concurrency, Doc: "Jobs that run at once in each replica. If it is unset and workers have a `worker.concurrency` above 1, it is at least their capacity: 32 for `worker.count: 4` and `worker.concurrency: 8`."},
 		{Name: "isolation", Type: schema.Enum("goroutine", "os"), Default: string(d.Isolation), Doc: "With `os`, each replica runs in a child process."},

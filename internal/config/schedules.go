@@ -16,7 +16,7 @@ func schedulesKey() schema.Key {
 		{Name: "timezone", Type: schema.NonEmpty(), Doc: "IANA time zone of the cron expression. The default is UTC."},
 		{Name: "every", Type: schema.Duration(time.Second), Doc: "Interval in whole seconds, instead of cron."},
 		{Name: "missed", Type: schema.Enum("latest", "all", "skip"), Default: "latest", Doc: "Which ticks are still published when they are more than a minute late."},
-		{Name: "process", Type: schema.Name(), Doc: "Process that receives the jobs. Required."},
+		{Name: "process", Type: schema.Name(), Doc: "Process or topic that receives the jobs. Required."},
 		{Name: "type", Type: schema.NonEmpty(), Doc: "Job type. Required."},
 		{Name: "payload", Type: jsonType(), Doc: "Payload of each job, a mapping or a list."},
 		{Name: "meta", Type: jsonType(), Doc: "Meta of each job, a mapping."},
@@ -39,7 +39,10 @@ func loadSchedule(s section) schedule.Schedule {
 		Missed: schedule.Missed(get[string](s, "missed")), Type: get[string](s, "type"),
 		Payload: json.RawMessage(get[string](s, "payload")), Meta: map[string]any{},
 	}
-	entry.Process, _ = s.reference("process", "processes")
+	entry.Process = get[string](s, "process")
+	if !s.loader.root.at("topics").has(entry.Process) {
+		s.reference("process", "processes")
+	}
 	meta := rawjson.MemberMap([]byte(get[string](s, "meta")))
 	if s.at("meta").exists() && meta == nil {
 		s.errorf("meta", "must be a mapping")

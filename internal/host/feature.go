@@ -29,6 +29,8 @@ type Attachment struct {
 	// Extend returns the feature's hooks for one process. It is called for each engine
 	// that starts and each publisher that opens, and must not block.
 	Extend func(*config.Process) core.Extension
+	// ExtendsTopics means that Extend is also called for the publisher of a topic at the broker.
+	ExtendsTopics bool
 	// DeadLetters returns the dead-letter store of a process, or nil if this feature does
 	// not provide it. It is called often and must be cheap.
 	DeadLetters func(*config.Process) (DeadLetterStore, error)

@@ -17,7 +17,7 @@ type Hooks struct {
 
 	// RegistryOf replaces Options.Registry in a program whose processes have Go handlers of their own.
 	// subscribers names the other Subscribers of the process.
-	RegistryOf func(p *config.Process, subscribers []string) (*core.Registry, error)
+	RegistryOf func(cfg *config.Config, p *config.Process, subscribers []string) (*core.Registry, error)
 
 	// reportSlots has an element for each report in progress.
 	reportSlots chan struct{}

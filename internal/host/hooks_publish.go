@@ -93,11 +93,14 @@ func (p *Publishers) runMiddleware(ctx context.Context, jobs []NewJob, publish P
 
 func (p *Publishers) checkChanges(originals []core.Job, jobs []NewJob) error {
 	for i, job := range jobs {
-		process, err := p.Process(job.Queue)
+		process, err := p.Destination(job.Queue)
 		if err != nil {
 			return err
 		}
-		err = checkChange(process, &originals[i], job.Job)
+		receivers, err := p.CopiesOf(process)
+		for _, receiver := range append(receivers, process) {
+			err = cmp.Or(err, checkChange(receiver, &originals[i], job.Job))
+		}
 		if err != nil {
 			return Errorf(ErrInvalid, "publish middleware: %w", err)
 		}

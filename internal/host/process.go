@@ -15,7 +15,7 @@ func (s *Settings) Process(name string) (*config.Process, error) {
 	if process := cfg.Process(name); process != nil {
 		return process, nil
 	}
-	if s.newUndeclared != nil && name != "" {
+	if s.newUndeclared != nil && name != "" && cfg.Topic(name) == nil {
 		process, ok := s.undeclared.Load(name)
 		if !ok {
 			process, _ = s.undeclared.LoadOrStore(name, s.newUndeclared(name))
@@ -65,8 +65,11 @@ func Pick(cfg *config.Config, names []string, logger *slog.Logger) ([]*config.Pr
 }
 
 func unknownProcess(cfg *config.Config, name string) error {
+	if topic := cfg.Topic(name); topic != nil {
+		return Errorf(ErrUnknownProcess, "%s is a topic, which has no queue and no handler: name one of its subscribers; %s", name, KnownProcesses(cfg))
+	}
 	hint := ""
-	if near, ok := nearest.Of(name, names(cfg.Processes)); ok {
+	if near, ok := nearest.Of(name, names(cfg.Destinations())); ok {
 		hint = fmt.Sprintf(" (did you mean %s?)", near)
 	}
 	return Errorf(ErrUnknownProcess, "no process is named %q%s: %s", name, hint, KnownProcesses(cfg))

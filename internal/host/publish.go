@@ -10,7 +10,7 @@ import (
 	"github.com/goconsumer/consumer/internal/shared/maxsize"
 )
 
-// Publish stores new jobs in a process's queue and waits for the broker to confirm them. It
+// Publish stores new jobs in a process's queue, or sends them to a topic, and waits for the broker to confirm them. It
 // returns nil if all are confirmed, and otherwise one error (or nil) per job.
 // If one job exceeds max_size or fails CheckOptions, none is sent.
 func (p *Publishers) Publish(ctx context.Context, process string, jobs []core.Outgoing) []error {
@@ -56,12 +56,15 @@ func (p *Publishers) Port(ctx context.Context, process string) (core.PublishPort
 }
 
 func (p *Publishers) newPublisher(ctx context.Context, name string) (core.PublishPort, *core.Publisher, error) {
+	if errs, _ := p.Config().Select([]string{name}); len(errs) > 0 {
+		return nil, nil, &core.SetupError{Sentence: errs.Error(), Err: errs}
+	}
+	if topic := p.Config().Topic(name); topic != nil {
+		return p.newTopicPublisher(ctx, topic)
+	}
 	process, driver, err := p.connections.Resolve(name)
 	if err != nil {
 		return nil, nil, err
-	}
-	if errs, _ := p.Config().Select([]string{name}); len(errs) > 0 {
-		return nil, nil, &core.SetupError{Sentence: errs.Error(), Err: errs}
 	}
 	port, err := driver.OpenPublisher(ctx, p.Binding(process))
 	if err != nil {
@@ -72,7 +75,7 @@ func (p *Publishers) newPublisher(ctx context.Context, name string) (core.Publis
 		closeQuietly(port)
 		return nil, nil, err
 	}
-	publisher := p.PublisherThrough(process, watchedPort{port, p, name}, p.features.Extensions(process), p.features.emit)
+	publisher := p.PublisherThrough(process, p.watch(port, process), p.features.Extensions(process), p.features.emit)
 	return port, publisher, nil
 }
 

@@ -26,7 +26,7 @@ func (p *Publishers) CheckJob(process *config.Process, out core.Outgoing) error 
 
 // CheckPriority returns ErrInvalid if job has a priority that the process would ignore.
 func CheckPriority(process *config.Process, job *core.Job) error {
-	if priority, _ := job.Meta.Priority(); priority != core.PriorityNormal && process.Priority != core.PriorityLevels {
+	if priority, _ := job.Meta.Priority(); priority != core.PriorityNormal && process.Topic == nil && process.Priority != core.PriorityLevels {
 		return Errorf(ErrInvalid, "process %s has priority: none, so priority %s would be ignored: leave it out, or set priority: levels, which is QueueConfig.Priorities in Go", process.Name, priority)
 	}
 	return nil
@@ -39,8 +39,11 @@ func CheckSize(process *config.Process, job *core.Job) error {
 }
 
 // CheckOptions returns ErrInvalid if a job's options for debounce and uniqueness are malformed or
-// cannot work in a process.
+// cannot work in a process. For a topic it checks every option.
 func (p *Publishers) CheckOptions(process *config.Process, out core.Outgoing) error {
+	if process.Topic != nil {
+		return p.checkEvent(process, out)
+	}
 	if !duplicate.HasOptions(out.Job) || out.Job.Meta.Replayed() > 0 { // a replay is neither debounced nor unique
 		return nil
 	}
@@ -84,7 +87,7 @@ func (p *Publishers) optionsError(process *config.Process, out core.Outgoing) er
 func (p *Publishers) checkJobs(process *config.Process) func(next core.PublishFunc) core.PublishFunc {
 	return func(next core.PublishFunc) core.PublishFunc {
 		return func(ctx context.Context, jobs []core.Outgoing) (errs []error) {
-			if !slices.ContainsFunc(jobs, func(out core.Outgoing) bool { return duplicate.HasOptions(out.Job) }) {
+			if process.Topic == nil && !slices.ContainsFunc(jobs, func(out core.Outgoing) bool { return duplicate.HasOptions(out.Job) }) {
 				return next(ctx, jobs)
 			}
 			for i, out := range jobs {

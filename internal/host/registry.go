@@ -33,11 +33,37 @@ func (r *Runner) registry(cfg *config.Config, process string, register func(*cor
 func (r *Runner) goHandlers(cfg *config.Config, process *config.Process) (*core.Registry, error) {
 	switch {
 	case process != nil && r.hooks.RegistryOf != nil:
-		return r.hooks.RegistryOf(process, r.queues.findSubscribers(cfg, process))
+		return r.hooks.RegistryOf(cfg, process, r.queues.findSubscribers(cfg, process))
 	case r.goRegistry != nil:
 		return r.goRegistry.Clone(), nil
 	}
 	return core.NewRegistry(), nil
+}
+
+// checkHandlers refuses a process whose jobs could never run. patterns are those of its handlers, and shared has those of the program.
+func (r *Runner) checkHandlers(cfg *config.Config, process *config.Process, patterns []string, shared *core.Registry) error {
+	topics := cfg.TopicsOf(process.Name)
+	for _, topic := range topics {
+		if err := r.queues.checkApart(cfg, topic); err != nil {
+			return err
+		}
+	}
+	isWanted := func(pattern string) bool {
+		return !slices.ContainsFunc(process.IgnoreTypes, func(ignored string) bool { return glob.Match(ignored, pattern) })
+	}
+	isSubscriber := len(topics) > 0 || len(r.queues.findSubscribers(cfg, process)) > 0
+	all, _ := shared.View(nil) // Only a filter can fail.
+	switch {
+	case slices.ContainsFunc(patterns, isWanted):
+		return nil
+	case len(patterns) > 0:
+		return core.SetupKeyf("ignore_types", "process %s: ignore_types covers all its handlers, so it would discard every job: name only the unwanted types", process.Name)
+	case isSubscriber && len(all.Types()) > 0: // It must not keep the other subscribers from running.
+		r.Logger().Warn("handler.missing", "process", process.Name, "detail", "this subscriber has no handler of its own, so its events wait for a deploy")
+		return nil
+	}
+	return core.Setupf("process %s has no handlers, so it would dead-letter every job: "+
+		"add a handlers section to the config, or register a handler in Go", process.Name)
 }
 
 // RetryRules returns the retry policies of a process's job types: those of its config, and then those of its

@@ -205,9 +205,8 @@ func (h *Host) setup(cfg *config.Config, picked []*config.Process, pools workerP
 		if err != nil {
 			return setup, core.Setupf("process %s: %s", process.Name, err)
 		}
-		if len(view.Types()) == 0 {
-			return setup, core.Setupf("process %s has no handlers, so it would dead-letter every job: "+
-				"add a handlers section to the config, or register a handler in Go", process.Name)
+		if err := h.runner.checkHandlers(cfg, process, view.Types(), registry); err != nil {
+			return setup, err
 		}
 		if h.exporter != nil {
 			h.exporter.ExpectTypes(process.Name, view.Types()...)

@@ -99,6 +99,8 @@ func (s *Settings) Binding(process *config.Process) core.Binding {
 		Accept:      process.Accept,
 		Timeout:     max(process.HandlerTimeout, 0),
 		Options:     process.Options,
+		IsTopic:     process.Topic != nil,
+		Topics:      process.Topics,
 		Logger:      s.Logger().With("process", process.Name),
 
 		RetryOrderIsAssumed: process.RetryOrderIsAssumed,

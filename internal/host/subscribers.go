@@ -61,27 +61,24 @@ func (q *Queues) findSubscribers(cfg *config.Config, process *config.Process) (n
 
 // ForwardAlone is Forward for jobs that are no events, so that the other Subscribers must not get them.
 func (p *Publishers) ForwardAlone(ctx context.Context, name string, jobs []core.Outgoing) []error {
-	if len(jobs) == 0 || len(p.queues.Subscribers(name)) == 0 {
+	process, err := p.Process(name)
+	if len(jobs) == 0 || err != nil || !p.queues.HasSharedEntry(process) {
 		return p.Forward(ctx, name, jobs)
 	}
-	publisher, err := p.directPublisher(ctx, name)
+	publisher, err := p.directPublisher(ctx, process)
 	if err != nil {
-		return slices.Repeat([]error{err}, len(jobs))
+		return slices.Repeat([]error{core.NotStored(err)}, len(jobs))
 	}
 	return publisher.PublishBatch(ctx, jobs)
 }
 
-func (p *Publishers) directPublisher(ctx context.Context, name string) (*core.Publisher, error) {
-	entry, err := p.openPublisher(ctx, name)
+func (p *Publishers) directPublisher(ctx context.Context, process *config.Process) (*core.Publisher, error) {
+	entry, err := p.openPublisher(ctx, process.Name)
 	if err != nil {
 		return nil, err
 	}
 	if publisher := entry.direct.Load(); publisher != nil {
 		return publisher, nil
-	}
-	process, err := p.Process(name)
-	if err != nil {
-		return nil, err
 	}
 	publisher := p.PublisherThrough(process, DirectPort(entry.port), p.features.Extensions(process), p.features.emit)
 	entry.direct.Store(publisher)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/writeerr"
+	"github.com/goconsumer/consumer/internal/config"
 )
 
 // WriteErrors returns the recent failed writes of this program.
@@ -18,6 +19,14 @@ type watchedPort struct {
 	core.PublishPort
 	publishers *Publishers
 	process    string
+}
+
+// watch also paces the resends to a broker that copies messages.
+func (p *Publishers) watch(port core.PublishPort, to *config.Process) core.PublishPort {
+	if p.queues.Broadcaster(to) != nil {
+		port = &pacedPort{PublishPort: port}
+	}
+	return watchedPort{port, p, to.Name}
 }
 
 func (p watchedPort) Publish(ctx context.Context, messages []core.Message) []error {

@@ -21,6 +21,14 @@ func (d *Driver) ShareSource(a, b core.Binding) bool {
 	return areBothPatterns || slices.ContainsFunc(first.Named(), second.IsJobTopic) || slices.ContainsFunc(second.Named(), first.IsJobTopic)
 }
 
+// HasSharedEntry implements brokerops.Broadcaster.
+func (d *Driver) HasSharedEntry(b core.Binding) bool {
+	o, _ := d.optionsOf(b) // The users of the binding report an error.
+	readsQueue := len(o.Topics) == 0 && o.TopicPattern == ""
+	isForeign := b.Content == core.ContentForeign && len(b.Topics) == 0
+	return readsQueue && (isForeign || slices.ContainsFunc(b.Topics, func(topic core.Binding) bool { return topic.Queue == b.Queue }))
+}
+
 // SubscriberKeys lets a host say how to keep a fan-out. It is not for applications.
 func (*Driver) SubscriberKeys(process, source string) string {
 	return fmt.Sprintf("queue: %s, kafka: {group: %[1]s-%s, partitions: 8}", source, process)

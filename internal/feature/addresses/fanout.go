@@ -37,7 +37,7 @@ func (b *Book) FindSplits(ctx context.Context, p *config.Process) (splits []Spli
 	}
 	own, _ := b.read(ctx, p.Name)
 	for _, peer := range b.Config().Processes {
-		if peer.Name == p.Name || slices.Contains(b.Queues.Subscribers(p.Name), peer.Name) {
+		if peer.Name == p.Name || b.Config().ShareTopic(p.Name, peer.Name) || slices.Contains(b.Queues.Subscribers(p.Name), peer.Name) {
 			continue
 		}
 		isListed := anyHosted(own, func(e entry) bool { return slices.Contains(e.Subscribers, peer.Name) })

@@ -60,8 +60,8 @@ func (f *Feature) Schedules(ctx context.Context) (entries []schedule.Schedule, e
 
 // reaches reports whether a name means the same queue here as in a worker. All queues of a worker are on one broker.
 func (f *Feature) reaches(m manifest, name string) bool {
-	p, err := f.Settings.Process(name)
-	if err != nil || p.Queue != name || len(m.Queues) == 0 {
+	p, err := f.Destination(name)
+	if err != nil || (p.Queue != name && p.Topic == nil) || len(m.Queues) == 0 {
 		return false
 	}
 	return p.Transport == address.HiddenTransport || f.otherBroker(p) == m.Queues[0].OtherBroker

@@ -25,6 +25,8 @@ type Deps struct {
 		Join(database.Tx, *config.Process) (brokerops.Transaction, error)
 	}
 	Publishers interface {
+		CopiesOf(*config.Process) ([]*config.Process, error)
+		CheckOptions(*config.Process, core.Outgoing) error
 		Forward(ctx context.Context, process string, jobs []core.Outgoing) []error
 		PublisherThrough(*config.Process, core.PublishPort, []core.Extension, ...core.Listener) *core.Publisher
 		VerifyProducer(context.Context) error
@@ -88,14 +90,14 @@ func (t outboxTarget) Publish(ctx context.Context, process string, jobs []core.O
 }
 
 func (t outboxTarget) Processes() (names []string) {
-	for _, process := range t.Config().Processes {
+	for _, process := range t.Config().Destinations() {
 		names = append(names, process.Name)
 	}
 	return names
 }
 
 func (t outboxTarget) Route(name string) (Route, error) {
-	process, err := t.Process(name)
+	process, err := t.Destination(name)
 	if err != nil {
 		return Route{}, err
 	}

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/feature/unique"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/duplicate"
 )
 
 // publish sends the valid rows and records the outcome in each. finished reports that every
@@ -99,7 +99,7 @@ func (d *drain) send(ctx context.Context, rows []*row) (unsent []*row) {
 		case errs == nil || errs[i] == nil:
 			r.done = true
 			published++
-		case errors.Is(errs[i], unique.ErrDuplicate):
+		case errors.Is(errs[i], duplicate.ErrDuplicate):
 			r.done = true
 			d.log.Info("outbox.duplicate", "process", d.process, "jobId", r.out.Job.ID, "error", errs[i].Error())
 		case errors.Is(errs[i], core.ErrTooLarge), errors.Is(errs[i], host.ErrInvalid):

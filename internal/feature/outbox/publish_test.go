@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/feature/unique"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/duplicate"
 )
 
 var errRefused = errors.New("refused")
@@ -126,7 +126,7 @@ func TestPublishKeepsOrderAndLetsHealthyRowsPass(t *testing.T) {
 			rows: "u1", errs: map[string][]error{"u1": down}, calls: []string{"u1"}, outcomes: "f",
 		},
 		"a duplicate is done": {
-			rows: "u1", errs: map[string][]error{"u1": {unique.ErrDuplicate}}, calls: []string{"u1"}, outcomes: "d",
+			rows: "u1", errs: map[string][]error{"u1": {duplicate.ErrDuplicate}}, calls: []string{"u1"}, outcomes: "d",
 		},
 		"an invalid job does not hold its key": {
 			rows: "a1 a2", errs: map[string][]error{"a1": {host.ErrInvalid}}, calls: []string{"a1", "a2"}, outcomes: "id",

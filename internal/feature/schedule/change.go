@@ -120,7 +120,7 @@ func check(f *Feature, entry schedule.Schedule) (record, error) {
 	if entry.Name == "." || entry.Name == ".." {
 		return invalid(errors.New("the name must be usable as a URL path segment"))
 	}
-	process, err := f.Process(entry.Process)
+	process, err := f.Destination(entry.Process)
 	if err != nil {
 		return record{}, err
 	}

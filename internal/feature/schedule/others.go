@@ -30,7 +30,7 @@ func (f *Feature) withOthers(ctx context.Context, keep func(schedule.Schedule) b
 }
 
 func (f *Feature) isDeclared(entry schedule.Schedule) bool {
-	return f.Config().Process(entry.Process) != nil
+	return f.Config().Destination(entry.Process) != nil
 }
 
 // orOthers calls use again, with the schedule of another program, if no schedule of this one or of the store has the name.

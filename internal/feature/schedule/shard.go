@@ -61,9 +61,9 @@ func (l shard) isOnSameKindOfBroker(other shard) bool {
 func (l shard) declared(f *Feature) (process string, ok bool) {
 	cfg := f.Config()
 	if l.Process != "" && cfg.Path != "" {
-		return l.Process, cfg.Process(l.Process) != nil
+		return l.Process, cfg.Destination(l.Process) != nil
 	}
-	for _, p := range cfg.Processes {
+	for _, p := range cfg.Destinations() {
 		if p.Queue == l.Queue && l.isOnSameKindOfBroker(shardOf(f, p)) {
 			return p.Name, true
 		}
@@ -93,6 +93,6 @@ func (d summary) isServed(ctx context.Context, f *Feature) bool {
 // isOfAnotherService reports whether replacing a schedule would take it from a queue that this program does not know.
 func (d summary) isOfAnotherService(f *Feature, replacement schedule.Schedule) bool {
 	_, isDeclared := d.Shard.declared(f)
-	process, err := f.Process(replacement.Process)
+	process, err := f.Destination(replacement.Process)
 	return !isDeclared && err == nil && d.Shard.Queue != "" && d.Shard.Queue != process.Queue
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/feature/unique"
+	"github.com/goconsumer/consumer/internal/shared/duplicate"
 	"github.com/goconsumer/consumer/internal/shared/schedule"
 )
 
@@ -77,7 +77,7 @@ func (t timeline) tickJob(tick time.Time) (*core.Job, error) {
 // confirmed counts the jobs before the first one that failed, and returns that one's error.
 func confirmed(jobs []core.Outgoing, errs []error) (int, error) {
 	for i, err := range errs {
-		if err != nil && !errors.Is(err, unique.ErrDuplicate) {
+		if err != nil && !errors.Is(err, duplicate.ErrDuplicate) {
 			return i, fmt.Errorf("publish %s: %w", jobs[i].Job.ID, err)
 		}
 	}

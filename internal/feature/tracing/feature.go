@@ -38,7 +38,7 @@ func New(deps Deps) *Feature { return &Feature{Deps: deps} }
 // Attach returns the attachment that traces jobs with provider. Only the programs that call it link that code.
 func (f *Feature) Attach(provider trace.TracerProvider) host.Attachment {
 	f.provider = provider
-	return host.Attachment{Name: "tracing", Extend: func(p *config.Process) core.Extension {
+	return host.Attachment{Name: "tracing", ExtendsTopics: true, Extend: func(p *config.Process) core.Extension {
 		return Extension(provider, f.destinationOf(p))
 	}}
 }

@@ -18,9 +18,6 @@ import (
 	"github.com/goconsumer/consumer/internal/state"
 )
 
-// ErrDuplicate matches every *DuplicateError.
-var ErrDuplicate = errors.New("duplicate job")
-
 // DuplicateError means that a job was not published because its unique key is taken.
 type DuplicateError struct {
 	Key string
@@ -32,7 +29,7 @@ func (e *DuplicateError) Error() string {
 	return fmt.Sprintf("duplicate of job %s: unique key %q is taken", e.JobID, e.Key)
 }
 
-func (e *DuplicateError) Unwrap() error { return ErrDuplicate }
+func (e *DuplicateError) Unwrap() error { return duplicate.ErrDuplicate }
 
 // keys are the unique keys of one process.
 type keys struct {

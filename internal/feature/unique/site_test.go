@@ -15,6 +15,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/reconcile"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/duplicate"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 )
 
@@ -75,7 +76,7 @@ func TestKeyOfAJobThatHasVanishedIsFreedOnceItsQueueIsIdle(t *testing.T) {
 	onSite(t, func(t *testing.T, s *site) {
 		s.publish("k", "finished", nil)
 		s.broker.Purge("p", 0)
-		s.publish("k", "finished", ErrDuplicate)
+		s.publish("k", "finished", duplicate.ErrDuplicate)
 		s.work()
 		sim.Advance(25 * time.Second)
 		if s.Log.Count("unique.freed", "keys=1") != 1 {

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/deadletter"
-	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/addresses"
 	"github.com/goconsumer/consumer/internal/host"
@@ -97,15 +96,6 @@ func (m *move) countOrRun(ctx context.Context) error {
 	return m.run(ctx, drainer)
 }
 
-// bypassesSubscribers keeps the jobs from other subscribers, which have had them or have them in their own backlogs.
-// On a log that costs the order, so it is done there only for subscribers that the config has.
-func (m *move) bypassesSubscribers() bool {
-	driver, _ := m.service.Connections.CurrentDriver(m.to.Transport) // Its publisher is open.
-	_, canCopy := driver.(brokerops.Broadcaster)
-	hasOwnQueue := canCopy && !m.to.Traits.BacklogPerProcess
-	return hasOwnQueue || len(m.service.Queues.Subscribers(m.to.Name)) > 0
-}
-
 // isSwitch reports whether the jobs stay with their process, which has a new address.
 func (m *move) isSwitch() bool { return m.from.Name == m.to.Name }
 
@@ -118,7 +108,7 @@ func (m *move) run(ctx context.Context, drainer transport.Drainer) error {
 	if err != nil {
 		return err
 	}
-	if m.bypassesSubscribers() {
+	if m.service.Queues.HasSharedEntry(m.to) { // Other subscribers have had the jobs, or have them in their own backlogs.
 		port = host.DirectPort(port)
 	}
 	var dead *deadMove

@@ -6,9 +6,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/glob"
 	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
@@ -167,6 +169,8 @@ func predict(process *config.Process, handlers *core.RegistryView, job *core.Job
 	deadline, expires := job.Meta.Deadline()
 	due, _ := job.DueAt()
 	switch {
+	case slices.ContainsFunc(process.IgnoreTypes, func(ignored string) bool { return glob.Match(ignored, job.Type) }):
+		return PeekSkip, "ignored"
 	case expires && time.Now().After(deadline):
 		return PeekDiscard, "its deadline has passed"
 	case handler == nil && (process.SkipUnregistered || job.Optional):

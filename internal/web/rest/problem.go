@@ -16,6 +16,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/unique"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/shared/duplicate"
 	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/tracking"
@@ -67,7 +68,7 @@ func statusOf(err error) int {
 		return http.StatusBadRequest
 	case errors.Is(err, core.ErrTooLarge):
 		return http.StatusRequestEntityTooLarge
-	case errors.Is(err, supervision.ErrStopping), errors.Is(err, tracking.ErrWrongState), errors.Is(err, tracking.ErrAmbiguous), errors.Is(err, unique.ErrDuplicate):
+	case errors.Is(err, supervision.ErrStopping), errors.Is(err, tracking.ErrWrongState), errors.Is(err, tracking.ErrAmbiguous), errors.Is(err, duplicate.ErrDuplicate):
 		return http.StatusConflict
 	case secret.LocksOut(err): // The client should retry, because the credentials may be in the middle of a change.
 		return http.StatusBadGateway

@@ -3,6 +3,7 @@
 package handlers
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -69,7 +70,7 @@ func (s *Set) Register(add func(*core.Registry) error) {
 }
 
 // Define is Register for the handler of a type whose jobs are published to queue. Such a handler serves every
-// process, unless one type has handlers in two queues. Those are subscribers, and one must not do the other's work.
+// process but the subscribers of events, of which one must not do the other's work.
 func (s *Set) Define(queue, jobType string, add func(*core.Registry) error) {
 	s.Configure(func() error {
 		d := definition{queue, jobType}
@@ -77,10 +78,10 @@ func (s *Set) Define(queue, jobType string, add func(*core.Registry) error) {
 		isSubscriber := hasType && !slices.Contains(s.definitions, d)
 		s.definitions = append(s.definitions, d)
 		s.registrations = append(s.registrations, registration{d, add})
+		s.Hooks.RegistryOf = s.registryOf
 		if !isSubscriber {
 			return add(s.Registry)
 		}
-		s.Hooks.RegistryOf = s.registryOf
 		return add(core.NewRegistry())
 	})
 }
@@ -94,8 +95,11 @@ func (s *Set) NotePayload(payload reflect.Type) {
 }
 
 // registryOf returns the handlers of one process, without those of the other subscribers of its events. peers
-// names the subscribers that the broker's settings show.
-func (s *Set) registryOf(p *config.Process, peers []string) (*core.Registry, error) {
+// names the subscribers that the broker's settings show. One type that has handlers in two queues shows them too.
+func (s *Set) registryOf(cfg *config.Config, p *config.Process, peers []string) (*core.Registry, error) {
+	if err := s.checkDefinitions(cfg, p); err != nil {
+		return nil, err
+	}
 	if p.Name == s.CatchAll {
 		return s.Registry.Clone(), nil
 	}
@@ -116,12 +120,27 @@ func (s *Set) registryOf(p *config.Process, peers []string) (*core.Registry, err
 	registry := s.initial.Clone()
 	var err error
 	for _, r := range s.registrations {
-		isForOthers := slices.Contains(peers, r.queue) || len(queuesOf[r.jobType]) > 1
+		hasTopic := len(cfg.TopicsOf(p.Name)) > 0 || len(cfg.TopicsOf(r.queue)) > 0
+		isForOthers := hasTopic || slices.Contains(peers, r.queue) || len(queuesOf[r.jobType]) > 1
 		if r.queue == "" || r.queue == own || !isForOthers {
 			err = errors.Join(err, r.add(registry))
 		}
 	}
 	return registry, err
+}
+
+// checkDefinitions refuses a handler that would get no job in a process, or that belongs to no process.
+func (s *Set) checkDefinitions(cfg *config.Config, p *config.Process) error {
+	for _, d := range s.definitions {
+		if topic := cfg.Topic(d.queue); topic != nil {
+			example := cmp.Or(append(slices.Clip(topic.Topic.Processes), "SUBSCRIBER")...)
+			return core.Setupf("%s is a topic, which has no handler: define the event for each subscriber too, as in consumer.Define[P](%q, %q).Handle", d.queue, example, d.jobType)
+		}
+		if d.queue == p.Name && slices.ContainsFunc(p.IgnoreTypes, func(ignored string) bool { return glob.Match(ignored, d.jobType) }) {
+			return core.SetupKeyf("ignore_types", "process %s: ignore_types covers %s, so its handler would never run: remove one of the two", p.Name, d.jobType)
+		}
+	}
+	return nil
 }
 
 // Seal ends registration and reports whether this is the first call.

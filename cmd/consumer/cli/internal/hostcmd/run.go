@@ -77,7 +77,7 @@ func pickHosted(p *app.Program, cfg *config.Config, flags runFlags) ([]*config.P
 		return nil, app.UsageErrorf("--all and --process cannot be combined")
 	case flags.all:
 		picked, err := p.Pick(cfg, nil)
-		if err == nil && len(picked) == 0 {
+		if err == nil && len(picked) == 0 && len(cfg.Topics) == 0 { // A publisher may run only the relay and schedules.
 			err = app.UsageErrorf("no process is enabled in %s: %s", cfg.Path, host.KnownProcesses(cfg))
 		}
 		return picked, err

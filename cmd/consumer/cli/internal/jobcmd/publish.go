@@ -63,7 +63,7 @@ indented objects. The whole file is checked before the first job is sent.
 		Args: app.NoArgs,
 	}
 	f := cmd.Flags()
-	app.AddProcessFlag(cmd, &flags.Process, "its queue gets the jobs")
+	app.AddProcessFlag(cmd, &flags.Process, "its queue gets the jobs; also the name of a topic")
 	app.AddJobTypeFlag(cmd, &flags.JobType)
 	app.AddPayloadFlag(cmd, &flags.Payload, "{}")
 	app.AddMetaFlag(cmd, &flags.Meta)
@@ -92,11 +92,22 @@ func publish(p *app.Program, cmd *cobra.Command, flags PublishFlags) error {
 	if flags.delay < 0 {
 		return app.UsageErrorf("--delay=%s is negative", flags.delay)
 	}
-	service, process, err := p.OpenProcess(flags.Process)
+	service, process, err := app.OpenAndPick(p, host.RoleClient, func(cfg *config.Config) (*config.Process, error) {
+		if topic := cfg.Topic(flags.Process); topic != nil {
+			return topic, nil
+		}
+		return p.PickOne(cfg, flags.Process)
+	})
 	if err != nil {
 		return err
 	}
-	if flags.priority != "" && process.Priority == core.PriorityNone {
+	if err := service.Publishers.CheckDestination(process); err != nil {
+		return app.UsageErrorf("%w", err)
+	}
+	if process.Topic != nil && (flags.wait || flags.waitTimeout != 0) {
+		return app.UsageErrorf("%s is a topic, whose subscribers each have their own result: leave out --wait, and run jobs show ID --process=SUBSCRIBER", process.Name)
+	}
+	if flags.priority != "" && process.Topic == nil && process.Priority == core.PriorityNone {
 		return app.UsageErrorf("process %s has priority: none, so --priority would be ignored: leave it out, or set priority: levels", process.Name)
 	}
 	waiter, err := newResultWaiter(service, process.Name, flags)
