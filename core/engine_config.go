@@ -45,6 +45,9 @@ type EngineConfig struct {
 	FailUnregistered  bool // dead-letter it at once
 	SkipUnregistered  bool // discard it if it has no handler
 
+	// IsSubscriber means that other teams publish to the queue, and may add a type at any time. A job without a handler then
+	// waits as long as under DefaultRetryPolicy, and for about an hour if it blocks its key.
+	IsSubscriber bool
 	// IgnoreTypes are the job types or patterns that are discarded without running, whichever handlers there are.
 	IgnoreTypes []string
 
@@ -89,7 +92,7 @@ func newSettings(cfg EngineConfig) (*settings, error) {
 		return nil, fmt.Errorf("retry policy: %w", err)
 	}
 	policy := Policy{
-		Retry: cfg.Retry, MaxCrashes: cfg.MaxCrashes, MaxDefers: cfg.MaxDefers,
+		Retry: cfg.Retry, MaxCrashes: cfg.MaxCrashes, MaxDefers: cfg.MaxDefers, isSubscriber: cfg.IsSubscriber,
 		RetryUnregistered: cfg.RetryUnregistered, SkipUnregistered: cfg.SkipUnregistered, FailUnregistered: cfg.FailUnregistered,
 	}
 	for _, rule := range cfg.RetryTypes {

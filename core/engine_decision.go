@@ -41,9 +41,10 @@ type Policy struct {
 	SkipUnregistered  bool
 	FailUnregistered  bool
 
-	retryTypes glob.Table             // Each value is a RetryPolicy; see RetryFor.
-	handlers   *RegistryView          // It is nil until RetryAsRegistered.
-	ownRetries map[string]RetryPolicy // Each key is the pattern of a handler.
+	isSubscriber bool                   // see EngineConfig
+	retryTypes   glob.Table             // Each value is a RetryPolicy; see RetryFor.
+	handlers     *RegistryView          // It is nil until RetryAsRegistered.
+	ownRetries   map[string]RetryPolicy // Each key is the pattern of a handler.
 }
 
 // RetryFor adds a retry policy for the job types that match pattern. Patterns have the same

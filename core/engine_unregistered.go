@@ -11,6 +11,9 @@ import (
 // maxHandoverDelay caps the delay of a job that waits for another host. Each delivery is one more chance to reach it.
 const maxHandoverDelay = time.Minute
 
+// maxBlockingWaits add up to about an hour under DefaultRetryPolicy, which outlasts a rolling deploy.
+const maxBlockingWaits = 12
+
 // metaUnhandled counts the deferrals in which a job has waited for a deploy. Those that its handler has asked
 // for, and those for another host, must not shorten that wait.
 const metaUnhandled = "unhandled"
@@ -42,13 +45,17 @@ func (p *Policy) skips(job *Job) bool { return p.SkipUnregistered || job.Optiona
 // awaitDeploy defers a job that this code cannot run. It returns end once the job may wait no longer.
 func (p *Policy) awaitDeploy(job *Job, blocksKey bool, end Decision) Decision {
 	retry := p.retryFor(job.Type)
+	if p.isSubscriber { // Few attempts for a failing event say nothing about how long a deploy takes.
+		retry = DefaultRetryPolicy()
+	}
 	waits := 0
 	if blocksKey { // The broker keeps the body of such a job, and counts only its deferrals.
 		waits = job.Meta.Deferred()
 	} else if counted := job.Meta.Get(metaUnhandled); counted != nil {
 		waits = readCounter(counted)
 	}
-	mayWait := !p.FailUnregistered && !blocksKey && waits < retry.MaxAttempts-1
+	mayBlock := p.isSubscriber && waits < maxBlockingWaits
+	mayWait := !p.FailUnregistered && (!blocksKey || mayBlock) && waits < retry.MaxAttempts-1
 	mayWait = mayWait || p.RetryUnregistered
 	if !mayWait || job.Meta.Deferred() >= p.MaxDefers {
 		return end

@@ -106,6 +106,7 @@ func (p *process) engineConfig(r *replica, driver core.Driver, publisher *core.P
 		RetryUnregistered: p.spec.RetryUnregistered,
 		SkipUnregistered:  p.spec.SkipUnregistered,
 		FailUnregistered:  p.spec.FailUnregistered,
+		IsSubscriber:      p.spec.IsSubscriber,
 		IgnoreTypes:       p.spec.IgnoreTypes,
 		HoldFailed:        p.spec.HoldFailed,
 

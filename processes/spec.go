@@ -17,8 +17,9 @@ type Spec struct {
 	Queue     string   // list, queue or topic
 	Types     []string // job type patterns; nil = all registered types
 
-	IgnoreTypes []string       `json:",omitempty"` // see core.EngineConfig
-	Topics      []core.Binding `json:"-"`          // see core.Binding
+	IgnoreTypes  []string       `json:",omitempty"` // see core.EngineConfig
+	IsSubscriber bool           `json:",omitempty"` // see core.EngineConfig
+	Topics       []core.Binding `json:"-"`          // see core.Binding
 
 	Replicas    int // number of engines; default 1
 	Concurrency int // concurrent handlers per replica; default 16

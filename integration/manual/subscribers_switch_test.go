@@ -18,7 +18,7 @@ import (
 	"github.com/goconsumer/consumer/transport/all"
 )
 
-// switching is a deployment of the guide's subscribers, with a transport for each broker that a test needs.
+// switching is a deployment of subscribers without a topic, with a transport for each broker that a test needs.
 type switching struct {
 	*subscribers
 	header string
@@ -27,7 +27,7 @@ type switching struct {
 	events []string
 }
 
-// sampleOn has the position of each transport's YAML sample on the subscribers page.
+// sampleOn has the position of each transport's config in withoutTopics.
 var sampleOn = map[string]int{"rabbit": 0, "kafka": 1, "redis": 2, "pg": 2}
 
 func newSwitching(t *testing.T, transports ...string) *switching {
@@ -52,7 +52,7 @@ func newSwitching(t *testing.T, transports ...string) *switching {
 
 // write saves the sample for one transport, with another in its transport lines.
 func (s *switching) write(sample, transport string) {
-	text := samples(s.T, "docs/guide/subscribers.md", "yaml")[sampleOn[sample]]
+	text := withoutTopics[sampleOn[sample]]
 	text = regexp.MustCompile(`transport: \w+`).ReplaceAllString(text, "transport: "+transport)
 	s.Configure(s.header + s.names.Replace(text))
 }
@@ -113,7 +113,7 @@ func (s *switching) expect(line string, wantCode int, want ...string) string {
 	return stdout + stderr
 }
 
-func TestSubscribersChangeTheirBrokerAsThePageSays(t *testing.T) {
+func TestSubscribersWithoutATopicChangeTheirBroker(t *testing.T) {
 	t.Parallel()
 	for _, from := range []string{"rabbit", "kafka"} {
 		for to := range sampleOn {
@@ -142,10 +142,7 @@ func (s *switching) change(from, to string, hostsFirst bool) {
 	s.awaitAllEvents()
 
 	s.write(from, to)
-	remedy := "accept: [fanout]"
-	if sampleOn[to] < 2 {
-		remedy = "`mail: {transport: " + to + ", queue: "
-	}
+	remedy := "{transport: " + to + ", processes: [billing, mail]}"
 	if err := s.newWorker().Run(t.Context()); !setuperr.Is(err) || !strings.Contains(err.Error(), remedy) {
 		t.Fatalf("a host whose transport lines alone have changed ends with %v", err)
 	}
@@ -195,12 +192,9 @@ func TestTheLinesOfARefusalKeepTheFanOut(t *testing.T) {
 	s.expect("move --process=billing", cli.ExitUsage, "would merge their backlogs")
 	refusal := s.expect("publish --process=mail --type=order.paid", cli.ExitConfig, "share one queue")
 
-	file := s.header + "processes:\n"
-	for _, line := range regexp.MustCompile("`(\\w+: [^`]+)`").FindAllStringSubmatch(refusal, 2) {
-		file += "  " + line[1] + "\n"
-	}
-	s.Configure(file)
-	s.newProducer("rabbit")()
+	topic := regexp.MustCompile("`(topics: [^`]+)`").FindStringSubmatch(refusal)[1]
+	s.Configure(s.header + topic + "\nprocesses: {billing: {transport: rabbit, queue: billing}, mail: {transport: rabbit, queue: mail}}")
+	s.events = append(s.events, strings.TrimSpace(s.command("publish --process=events --type=order.paid")))
 	startWorker(t, s.newWorker())
 	s.awaitAllEvents()
 }

@@ -19,7 +19,25 @@ import (
 	"github.com/goconsumer/consumer/transport/all"
 )
 
-// subscribers is the config of the guide's page, with workers inside the test.
+// withoutTopics has subscribers that name their exchange or Kafka topic themselves, and then two on a broker without copies.
+var withoutTopics = []string{`processes:
+  billing:
+    transport: rabbit
+    queue: billing
+    amqp: {exchange: order-events, routing_key: order.paid}
+  mail:
+    transport: rabbit
+    queue: mail
+    amqp: {exchange: order-events, routing_key: order.paid}
+`, `processes:
+  billing: {transport: kafka, queue: order-events, kafka: {group: shop-billing, partitions: 8}}
+  mail: {transport: kafka, queue: order-events, kafka: {group: shop-mail, partitions: 8}}
+`, `processes:
+  billing: {transport: redis, queue: billing}
+  mail: {transport: redis, queue: mail, accept: [fanout]}
+`}
+
+// subscribers is one of those configs, with workers inside the test.
 type subscribers struct {
 	*e2e.Lab
 	client *consumer.Client
@@ -42,7 +60,7 @@ func eachSubscriberSample(t *testing.T, test func(*testing.T, *subscribers)) {
 			t.Parallel()
 			b := brokers[i](t)
 			s := &subscribers{Lab: e2e.NewBareLab(t, b), runs: map[string]int{}}
-			sample := strings.NewReplacer("order-events", b.Queue("order-events"), "shop-", b.Queue("shop")).Replace(samples(t, "docs/guide/subscribers.md", "yaml")[i])
+			sample := strings.NewReplacer("order-events", b.Queue("order-events"), "shop-", b.Queue("shop")).Replace(withoutTopics[i])
 			s.Configure(fmt.Sprintf("transports: {%s: {url: '%s'}, store: {url: '%s'}}\n", b.Transport(), b.URL(), testredis.Start(t).URL()) +
 				"state: {transport: store}\ntracking: {transport: store}\n" + sample + "  old: {transport: store, queue: old}\n")
 			s.command("topology apply")

@@ -12,7 +12,7 @@ import (
 	"github.com/goconsumer/consumer/processes"
 )
 
-// Topic is a destination for events. It has no queue and no handler.
+// Topic is a destination for events. It has no queue and no handler. Manifests store the names of its fields.
 type Topic struct {
 	// Processes are the subscribers that this config has.
 	Processes []string
@@ -89,6 +89,7 @@ func readAlike(a, b eventformat.Format) bool {
 // their events. The error continues a sentence that starts with the process.
 func (c *Config) Subscribe(p *Process) error {
 	for _, topic := range c.TopicsOf(p.Name) {
+		p.IsSubscriber = true
 		if !topic.Topic.IsAtBroker {
 			continue
 		}

@@ -1,8 +1,6 @@
 package amqp
 
 import (
-	"fmt"
-
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/brokerops"
 )
@@ -20,9 +18,4 @@ func (d *Driver) ShareSource(a, b core.Binding) bool {
 func (d *Driver) HasSharedEntry(b core.Binding) bool {
 	o, _ := d.optionsOf(b) // The users of the binding report an error.
 	return o.Exchange != ""
-}
-
-// SubscriberKeys lets a host say how to keep a fan-out. It is not for applications.
-func (*Driver) SubscriberKeys(process, source string) string {
-	return fmt.Sprintf("queue: %s-%s, amqp: {exchange: %[1]s, routing_key: %[1]s}", source, process)
 }

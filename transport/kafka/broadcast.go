@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/goconsumer/consumer/core"
@@ -27,11 +26,6 @@ func (d *Driver) HasSharedEntry(b core.Binding) bool {
 	readsQueue := len(o.Topics) == 0 && o.TopicPattern == ""
 	isForeign := b.Content == core.ContentForeign && len(b.Topics) == 0
 	return readsQueue && (isForeign || slices.ContainsFunc(b.Topics, func(topic core.Binding) bool { return topic.Queue == b.Queue }))
-}
-
-// SubscriberKeys lets a host say how to keep a fan-out. It is not for applications.
-func (*Driver) SubscriberKeys(process, source string) string {
-	return fmt.Sprintf("queue: %s, kafka: {group: %[1]s-%s, partitions: 8}", source, process)
 }
 
 // StartsAtEnd lets a producer wait for the first host of a subscriber. It is not for applications.

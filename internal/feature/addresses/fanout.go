@@ -8,7 +8,6 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/shared/address"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/transport"
 )
@@ -26,8 +25,6 @@ type Split struct {
 	IsRunning bool
 	// SharesQueue means that each would get only some of the events. Otherwise one would get none.
 	SharesQueue bool
-
-	book *Book
 }
 
 // FindSplits returns the splits of a process, including accepted ones. A store that fails is no evidence.
@@ -50,7 +47,7 @@ func (b *Book) FindSplits(ctx context.Context, p *config.Process) (splits []Spli
 		isOnIntended := func(e entry) bool { return e.Address.Kind == intended }
 		ranAsIntended := anyHosted(own, isOnIntended) && anyHosted(theirs, isOnIntended)
 		split := Split{
-			Process: p, Peer: peer, book: b,
+			Process: p, Peer: peer,
 			WereSubscribers: ranAsIntended || (isListed && wasHosted(theirs)),
 			IsRunning:       b.isHostedNow(p, own) && b.isHostedNow(peer, theirs),
 			SharesQueue:     b.Queues.Address(p).SameQueue(b.Queues.Address(peer)) && b.Queues.Locate(p).Server == b.Queues.Locate(peer).Server,
@@ -130,23 +127,11 @@ func (s Split) Message() string {
 	return fmt.Sprintf("processes %s and %s %s, but with this config %s", first, second, premise, effect)
 }
 
-// Remedy has the lines that keep the fan-out, if the broker has one.
+// Remedy has the line that keeps the fan-out.
 func (s Split) Remedy() string {
 	first, second := s.names()
-	accept := fmt.Sprintf("add accept: [%s] to one of them", acceptFanOut)
-	driver, _ := s.book.Connections.CurrentDriver(s.Process.Transport) // The driver's users report an error.
-	adviser, hasFanOut := driver.(address.SubscriberAdviser)
-	if !hasFanOut {
-		return fmt.Sprintf("transport %s copies no messages: give each process a queue of its own, publish every event to both, and %s", s.Process.Transport, accept)
-	}
-	source := s.Process.Queue
-	if source != s.Peer.Queue {
-		source = first + "-events"
-	}
-	line := func(name string) string {
-		return fmt.Sprintf("%s: {transport: %s, %s}", name, s.Process.Transport, adviser.SubscriberKeys(name, source))
-	}
-	return fmt.Sprintf("write `%s` and `%s`; to end the fan-out on purpose, %s", line(first), line(second), accept)
+	return fmt.Sprintf("give each a queue of its own, add `topics: {events: {transport: %s, processes: [%s, %s]}}` and publish to that topic; "+
+		"to end the fan-out on purpose, add accept: [%s] to one of them", s.Process.Transport, first, second, acceptFanOut)
 }
 
 // Err is the refusal of a config that has the split.

@@ -158,6 +158,8 @@ func outcomes(p *config.Process) []Outcome {
 		unknown = "skipped: removed without a dead letter"
 	case p.RetryUnregistered:
 		unknown = fmt.Sprintf("deferred %d times, then %s", p.MaxDefers, unknown)
+	case !p.FailUnregistered && p.IsSubscriber:
+		unknown = "deferred for two days, or for an hour if it blocks its key, then " + unknown
 	case !p.FailUnregistered && waits > 0:
 		unknown = fmt.Sprintf("deferred %d times unless it blocks its key, then %s", waits, unknown)
 	}

@@ -62,13 +62,6 @@ type WorkerFinder interface {
 	HasWorkers(ctx context.Context, b core.Binding) (bool, error)
 }
 
-// SubscriberAdviser is implemented by drivers whose broker can copy messages.
-type SubscriberAdviser interface {
-	// SubscriberKeys returns the keys, in YAML's flow style, with which a process gets its own copy of each message
-	// of a source.
-	SubscriberKeys(process, source string) string
-}
-
 // LateStarter is implemented by drivers on which a new subscriber can skip what was published before its first start.
 type LateStarter interface {
 	StartsAtEnd(b core.Binding) bool

@@ -120,7 +120,7 @@ func (s *Set) registryOf(cfg *config.Config, p *config.Process, peers []string) 
 	registry := s.initial.Clone()
 	var err error
 	for _, r := range s.registrations {
-		hasTopic := len(cfg.TopicsOf(p.Name)) > 0 || len(cfg.TopicsOf(r.queue)) > 0
+		hasTopic := p.IsSubscriber || len(cfg.TopicsOf(r.queue)) > 0
 		isForOthers := hasTopic || slices.Contains(peers, r.queue) || len(queuesOf[r.jobType]) > 1
 		if r.queue == "" || r.queue == own || !isForOthers {
 			err = errors.Join(err, r.add(registry))
