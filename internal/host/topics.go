@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/shared/duplicate"
@@ -134,13 +135,15 @@ func (p *Publishers) declareSubscribers(ctx context.Context, topic *config.Proce
 
 // checkApart refuses subscribers of a topic that would each get only some of its events, or each other's copies.
 func (q *Queues) checkApart(cfg *config.Config, topic *config.Process) error {
-	for i, name := range topic.Topic.Processes {
+	// A config from manifests lacks the subscribers whose workers have never run.
+	known := slicex.Filter(topic.Topic.Processes, func(name string) bool { return cfg.Process(name) != nil })
+	for i, name := range known {
 		b := cfg.Process(name)
 		if !topic.Topic.IsAtBroker && b.Decoder == nil && q.namesSharedEntry(b) {
 			return core.Setupf("process %s gets copies from topic %s, which would pass through its exchange or topic to others: "+
 				"give it a queue of its own, without amqp.exchange", name, topic.Name)
 		}
-		for _, earlier := range topic.Topic.Processes[:i] {
+		for _, earlier := range known[:i] {
 			a := cfg.Process(earlier)
 			first, second := q.Address(a), q.Address(b)
 			isOnOneServer := first.Kind == second.Kind && q.Locate(a).Server == q.Locate(b).Server

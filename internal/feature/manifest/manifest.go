@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/config"
 	scheduling "github.com/goconsumer/consumer/internal/feature/schedule"
 	"github.com/goconsumer/consumer/internal/host"
@@ -36,8 +37,9 @@ var topic = state.Topic{Kind: "manifests", Name: "workers"}
 // manifest is the stored form of a worker's settings. Workers with the same queues share one.
 type manifest struct {
 	// Program is the import path of the worker's main package.
-	Program string  `json:"program"`
-	Queues  []queue `json:"queues"`
+	Program string       `json:"program"`
+	Queues  []queue      `json:"queues"`
+	Topics  []eventTopic `json:"topics,omitempty"`
 	// Tracking is nil unless the records are on the server of the state store, with the default prefix.
 	Tracking *tracking.Options `json:"tracking,omitempty"`
 	// TracksElsewhere means that they are in any other store.
@@ -133,6 +135,7 @@ func (f *Feature) describe() manifest {
 	if isKnown {
 		m.Program = build.Path
 	}
+	m.Topics = slicex.Map(cfg.Topics, f.describeTopic)
 	for _, running := range f.Runner.Host().Manager().Status() {
 		m.Queues = append(m.Queues, f.describeQueue(cfg.Process(running.Name)))
 	}

@@ -115,6 +115,7 @@ func (v *View) addAll(f *Feature, stored []state.Report[manifest]) error {
 			v.addStores(m, q.Process.Name)
 		}
 	}
+	v.addTopics(f, stored)
 	return nil
 }
 
