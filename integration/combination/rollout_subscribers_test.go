@@ -23,7 +23,8 @@ import (
 
 // The hosts of two subscribers gain a handler one after another, between crashes and outages of the state store. The
 // rule: every confirmed event runs at least once, or becomes a dead letter, for each subscriber that had a ready host
-// with its handler when it was published.
+// with its handler when it was published. With a topic, each subscriber runs every confirmed event that it does not
+// ignore, also one that is published before the first host has its handler, or during a rollback.
 
 const (
 	oldType     = "order.paid"
@@ -37,7 +38,11 @@ func TestSubscribersGainAJobType(t *testing.T) {
 	for seed := range max(*seeds/5, 4) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
-			wired.Run(t, func(_ *testing.T, w *wired.World) { rollOutType(w, seed) })
+			wired.Run(t, func(_ *testing.T, w *wired.World) { rollOutType(w, seed, false) })
+		})
+		t.Run(fmt.Sprint("topic,seed=", seed), func(t *testing.T) {
+			t.Parallel()
+			wired.Run(t, func(_ *testing.T, w *wired.World) { rollOutType(w, seed, true) })
 		})
 	}
 }
@@ -46,6 +51,8 @@ func TestSubscribersGainAJobType(t *testing.T) {
 type exchange struct{ sim.Driver }
 
 func (exchange) ShareSource(_, _ core.Binding) bool { return true }
+
+func (exchange) HasSharedEntry(core.Binding) bool { return true }
 
 func (e exchange) OpenPublisher(ctx context.Context, b core.Binding) (core.PublishPort, error) {
 	own, err := e.Driver.OpenPublisher(ctx, b)
@@ -73,15 +80,16 @@ func (p exchangePort) Publish(ctx context.Context, messages []core.Message) []er
 // subscriberHost is one OS process, which runs both subscribers.
 type subscriberHost struct {
 	link
-	driver exchange
+	driver sim.Driver
 	host   *wired.Host
 	isNew  bool
 }
 
 type typeRollout struct {
 	*wired.World
-	broker  *drivertest.Memory
-	network *network
+	broker   *drivertest.Memory
+	network  *network
+	hasTopic bool
 
 	mu    sync.Mutex
 	hosts []*subscriberHost
@@ -90,7 +98,7 @@ type typeRollout struct {
 	handovers            int
 }
 
-func rollOutType(w *wired.World, seed int) {
+func rollOutType(w *wired.World, seed int, hasTopic bool) {
 	sim.SkipToPresent()
 	r := rand.New(rand.NewPCG(uint64(seed), 0))
 	if seed%2 == 0 {
@@ -98,16 +106,25 @@ func rollOutType(w *wired.World, seed int) {
 	}
 	shape := pick(r, drivertest.Republishing(), shapes.UpperBound(), shapes.Lanes())
 	s := &typeRollout{
-		World: w, broker: w.AddBroker("redis", shape), network: &network{latency: millis(r, 0, 20)},
+		World: w, broker: w.AddBroker("redis", shape), network: &network{latency: millis(r, 0, 20)}, hasTopic: hasTopic,
 		owed: map[string]bool{}, started: map[string]bool{}, ended: map[string]bool{},
+	}
+	settling := 3 * time.Minute
+	policy := "unregistered: " + []string{"skip", "skip", "dead", "wait"}[seed%4]
+	if hasTopic {
+		policy = "retry: {max_attempts: 2}, ignore_types: [" + foreignType + "]"
+		settling = 15 * time.Minute // An event that has waited for some minutes is deferred for as long again.
 	}
 	w.Config = fmt.Sprintf(`
 transports: {redis: {url: 'memory://broker'}}
 state: {store: memory}
 tracking: {store: memory}
-defaults: {transport: redis, unregistered: %s, %s}
+defaults: {transport: redis, %s, %s}
 processes: {billing: {queue: billing}, mail: {queue: mail}}
-`, []string{"skip", "skip", "dead", "wait"}[seed%4], pick(r, "idempotency: {ttl: 1h}", "rate_limit: {limit: 50}", "concurrency_limit: {limit: 2}", "circuit_breaker: {}"))
+`, policy, pick(r, "idempotency: {ttl: 1h}", "rate_limit: {limit: 50}", "concurrency_limit: {limit: 2}", "circuit_breaker: {}"))
+	if hasTopic {
+		w.Config += "topics: {orders: {processes: [billing, mail]}}\n"
+	}
 	w.T.Log(shape.Name, w.Config)
 	for range 3 {
 		s.hosts = append(s.hosts, s.start(false))
@@ -124,20 +141,36 @@ processes: {billing: {queue: billing}, mail: {queue: mail}}
 		time.Sleep(millis(r, 2000, 5000))
 		s.disturb(r)
 	}
+	if hasTopic {
+		s.rollBackAndForth(r)
+	}
 	stop()
 	publishing.Wait()
-	time.Sleep(3 * time.Minute)
+	time.Sleep(settling)
 	w.Stop()
 	s.judge()
 }
 
-func (s *typeRollout) program(l *link, driver exchange) sim.Program {
+func (s *typeRollout) rollBackAndForth(r *rand.Rand) {
+	for _, isNew := range []bool{false, true} {
+		for i := range s.hosts {
+			s.replace(i, isNew, r.IntN(3) == 0)
+			time.Sleep(millis(r, 2000, 5000))
+		}
+	}
+}
+
+func (s *typeRollout) program(l *link, connection sim.Driver) sim.Program {
+	var driver core.Driver = exchange{connection}
+	if s.hasTopic {
+		driver = connection
+	}
 	noDeadLetters := func(*sim.Service) (host.Attachment, error) { return host.Attachment{}, nil }
 	return sim.Program{Drivers: map[string]core.Driver{"redis": driver}, State: l.connect(s.State), Features: features(noDeadLetters)}
 }
 
 func (s *typeRollout) start(isNew bool) *subscriberHost {
-	h := &subscriberHost{link: link{network: s.network}, driver: exchange{sim.Connect(s.broker)}, isNew: isNew}
+	h := &subscriberHost{link: link{network: s.network}, driver: sim.Connect(s.broker), isNew: isNew}
 	program := s.program(&h.link, h.driver)
 	program.Registry = core.NewRegistry()
 	succeed := func(context.Context, *core.Job) error { return nil }
@@ -166,7 +199,7 @@ func (s *typeRollout) note(e *core.Event) {
 	}
 	// A host can crash between a success and its acknowledgement. Idempotency then discards the redelivery.
 	isDuplicate := e.Outcome == core.OutcomeDiscarded && s.started[delivery] && strings.Contains(s.Config, "idempotency")
-	if e.Outcome == core.OutcomeSuccess || e.Outcome == core.OutcomeDead || isDuplicate {
+	if e.Outcome == core.OutcomeSuccess || (e.Outcome == core.OutcomeDead && !s.hasTopic) || isDuplicate {
 		s.ended[delivery] = true
 	}
 	if e.Outcome == core.OutcomeDeferred && e.Job.Type == newType {
@@ -207,7 +240,7 @@ func (s *typeRollout) disturb(r *rand.Rand) {
 }
 
 func (s *typeRollout) publish(ctx context.Context, r *rand.Rand) {
-	client := s.Open(s.program(&link{network: s.network}, exchange{sim.Connect(s.broker)}))
+	client := s.Open(s.program(&link{network: s.network}, sim.Connect(s.broker)))
 	defer client.Close()
 	for ; ctx.Err() == nil; time.Sleep(millis(r, 10, 70, 300)) {
 		job, err := core.NewJob(pick(r, oldType, newType, newType, foreignType), nil)
@@ -215,8 +248,14 @@ func (s *typeRollout) publish(ctx context.Context, r *rand.Rand) {
 			s.T.Error(err)
 			return
 		}
-		receivers := s.readyFor(job.Type)
-		if client.Publishers.Publish(s.T.Context(), "billing", []core.Outgoing{{Job: job}}) != nil {
+		destination, receivers := "billing", s.readyFor(job.Type)
+		if s.hasTopic {
+			destination = "orders"
+		}
+		if s.hasTopic && job.Type != foreignType {
+			receivers = subscribers
+		}
+		if client.Publishers.Publish(s.T.Context(), destination, []core.Outgoing{{Job: job}}) != nil {
 			continue
 		}
 		s.mu.Lock()
