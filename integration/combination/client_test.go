@@ -158,7 +158,7 @@ func (c *client) perform(ctx context.Context, e *event) {
 	process, id := e.job.process, e.job.id
 	switch e.action {
 	case actCancel:
-		e.err = c.jobsOf(process).Cancel(ctx, id)
+		e.err = c.cancel(ctx, e)
 	case actRetry:
 		e.err = c.jobsOf(process).Retry(ctx, id)
 	case actReschedule:
@@ -174,6 +174,13 @@ func (c *client) perform(ctx context.Context, e *event) {
 	default:
 		e.err = c.publish(ctx, e)
 	}
+}
+
+func (c *client) cancel(ctx context.Context, e *event) error {
+	if e.inTx {
+		return c.application().cancel(ctx, e.job.process, e.job.id)
+	}
+	return c.jobsOf(e.job.process).Cancel(ctx, e.job.id)
 }
 
 // jobsOf returns the operations on the jobs that were published to a process.
@@ -210,6 +217,9 @@ func (c *client) publish(ctx context.Context, e *event) error {
 	case actOutbox:
 		testenv.Must(c.t, job.Meta.Set("publishId", fmt.Sprint("row", spec.Serial)))
 		c.sent(job, nil)
+		if e.inTx {
+			return c.application().publish(ctx, spec.process, out)
+		}
 		return c.env.relay(ctx, c.service, spec.process, out)
 	case actForeign:
 		port, err := c.service.Publishers.Port(ctx, spec.process)

@@ -41,6 +41,7 @@ type deployment struct {
 	proxies    map[server]*testproxy.Proxy
 	programs   []*e2e.Program
 	client     *wiring.Service
+	app        *application // nil until a step needs it
 	faults     sync.WaitGroup
 	// planned ends with the latest fault of the plan.
 	planned sync.WaitGroup
@@ -144,7 +145,7 @@ func (d *deployment) relay(_ context.Context, _ *wiring.Service, process string,
 	return nil
 }
 
-// insert is relay for a queue in the application's database. It writes the row of WithTx.
+// insert is relay for a queue in the application's database. It writes the row that WithTx writes if the stores are elsewhere.
 func (d *deployment) insert(db testsql.DB, queue string, out core.Outgoing) {
 	id := db.Column(fmt.Sprintf(`INSERT INTO consumer_jobs (queue, body, due_at, direct) VALUES ('%s', '\x%x', clock_timestamp() + interval '%d ms', false) RETURNING id`,
 		queue, out.Job.Append(nil), out.Delay.Milliseconds()))[0]

@@ -299,6 +299,9 @@ func (h *history) String() string {
 		} else {
 			add(e.begin, e.end, "%s %s/%s %v: %v", e.action, e.job.process, e.job.id, *e.job, e.err)
 		}
+		if e.inTx {
+			add(e.begin, e.end, "  in a transaction")
+		}
 		for _, p := range h.publishes {
 			if p.cause == e {
 				add(e.begin, e.end, "  sent %s, confirmed: %t", p, p.confirmed)

@@ -172,6 +172,9 @@ func (p plan) scenario(seed int, b e2e.Broker) scenario {
 		return next.isServerFault() && next.server == deadStore
 	})
 	s.addRetries()
+	if _, hasTables := b.(*e2e.Postgres); hasTables && p.stores == onBroker {
+		s.joinTransactions()
+	}
 	for i, a := range p.actions {
 		p.addAction(&s, a, len(s.steps)*(i+1)/(len(p.actions)+2))
 	}

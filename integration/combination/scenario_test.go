@@ -153,6 +153,7 @@ type step struct {
 	answerTime  time.Duration // of actSlow
 	isOfRollout bool
 	isPlanned   bool // see plan.actions
+	inTx        bool // see joinTransactions
 }
 
 func (s step) isFault() bool {

@@ -144,6 +144,9 @@ func (c *client) submit(ctx context.Context, e *event) error {
 		}
 		definition.Steps = append(definition.Steps, next)
 	}
+	if e.inTx {
+		return c.application().submit(ctx, definition)
+	}
 	_, _, err := c.flows.Submitter.Submit(ctx, definition)
 	return err
 }
