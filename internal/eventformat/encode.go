@@ -2,7 +2,6 @@ package eventformat
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -27,19 +26,12 @@ type port struct {
 
 // Publish implements core.PublishPort. It sends nothing if the format cannot carry one of the jobs.
 func (p *port) Publish(ctx context.Context, msgs []core.Message) []error {
-	events := make([]core.Message, len(msgs))
-	var errs []error
-	for i, m := range msgs {
+	events := make([]core.Message, 0, len(msgs))
+	errs := brokerops.Refuse(msgs, func(m core.Message) error {
 		event, err := p.format.encode(m)
-		events[i] = event
-		if err == nil {
-			continue
-		}
-		if errs == nil {
-			errs = slices.Repeat([]error{core.ErrNotSent}, len(msgs))
-		}
-		errs[i] = core.NotStored(err)
-	}
+		events = append(events, event)
+		return err
+	})
 	if errs != nil {
 		return errs
 	}

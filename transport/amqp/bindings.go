@@ -39,6 +39,11 @@ func checkBindings(bindings []Binding) (int, error) {
 			return i, fmt.Errorf("gives exchange %q a second type", b.Exchange)
 		}
 	}
+	for i, b := range topologyBindings(bindings) {
+		if reason := b.Unmatchable(b.ExchangeType); reason != "" {
+			return i, fmt.Errorf("would get no events, because %s", reason)
+		}
+	}
 	return 0, nil
 }
 

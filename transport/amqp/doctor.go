@@ -28,6 +28,11 @@ func (d *Driver) Diagnose(ctx context.Context, b core.Binding) ([]transport.Find
 		doc.conn = c
 		doc.topology = t
 		doc.pass("connection", fmt.Sprintf("logged in to vhost %q at %s", d.dialer.Endpoint.Vhost, c.Host))
+		if t.IsTopic {
+			doc.run(ctx, "topology", doc.checkExchange)
+			doc.run(ctx, "permissions", doc.checkPermissions)
+			return nil
+		}
 		doc.checkVersion()
 		doc.checkManagement(ctx)
 		if !doc.checkNames() {

@@ -10,13 +10,16 @@ import (
 	"github.com/goconsumer/consumer/transport/amqp/internal/topology"
 )
 
-// checkBindings reports the bindings to the ready queues that the config lacks. The driver never
-// removes a binding, so one that was removed from the config keeps delivering.
+// checkBindings reports the bindings that can never match, and those to the ready queues that the config lacks. The
+// driver never removes a binding, so one that was removed from the config keeps delivering.
 func (d *doctor) checkBindings(ctx context.Context) error {
+	t := d.topology
+	if err := t.CheckMatches(d.conn); err != nil {
+		d.add("bindings", transport.SeverityError, err.Error(), "the process does not start", "correct the binding or the exchange")
+	}
 	if d.management == nil {
 		return nil
 	}
-	t := d.topology
 	objects := t.Objects()
 	for _, queue := range t.ReadyQueues() {
 		existing, err := d.management.Bindings(ctx, queue)

@@ -18,6 +18,12 @@ type permission struct{ kind, name, key string }
 // permissions lists the write permissions last, because checking them blocks in an alarm.
 func (d *doctor) permissions() []permission {
 	t := d.topology
+	if t.IsTopic && len(d.declared) > 0 {
+		return []permission{{kind: "configure", name: t.Queue}, {kind: "write", name: t.Queue}}
+	}
+	if t.IsTopic {
+		return []permission{{kind: "write", name: t.Queue}}
+	}
 	needs := []permission{{kind: "read", name: t.Queue}, {kind: "read", name: t.Jobs()}, {kind: "write"},
 		{"write", t.Entry().Exchange, t.Entry().Key}, {"write", t.DeadRoute.Exchange, t.DeadRoute.Key}}
 	if t.Foreign && t.SingleActive {
@@ -98,10 +104,13 @@ func (d *doctor) checkPermissions(context.Context) error {
 		d.add("permissions", transport.SeverityError, "the user lacks "+strings.Join(closed, ", "), "the process cannot bind its queue",
 			"add these keys to the user's read pattern with rabbitmqctl set_topic_permissions -p "+vhost)
 	}
-	if len(lacking) > 0 {
+	if len(lacking) > 0 && d.topology.IsTopic { // A service that only subscribes needs none of them.
+		d.add("permissions", transport.SeverityWarning, "the user lacks "+strings.Join(lacking, ", "), "it cannot publish events",
+			"if it is meant to, add the name to the user's patterns with rabbitmqctl set_permissions -p "+vhost)
+	} else if len(lacking) > 0 {
 		d.add("permissions", transport.SeverityError, "the user lacks "+strings.Join(lacking, ", "), "the process does not start or cannot settle jobs",
 			"add these names to the user's patterns with rabbitmqctl set_permissions -p "+vhost)
 	}
-	d.pass("permissions", "the user has the permissions that a worker needs")
+	d.pass("permissions", "the user has the permissions that it needs")
 	return nil
 }

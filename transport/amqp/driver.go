@@ -109,7 +109,13 @@ func (d *Driver) optionsOf(b core.Binding) (Options, error) {
 	if err := b.Validate(); err != nil {
 		return Options{}, err
 	}
+	if b.IsTopic {
+		return d.topicOptionsOf(b)
+	}
 	o, err := core.OptionsOf(b, d.options)
+	if err == nil && !o.isStored {
+		o.topics, err = d.topicBindings(b)
+	}
 	if err != nil {
 		return o, err
 	}

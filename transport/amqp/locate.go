@@ -3,6 +3,7 @@ package amqp
 import (
 	"cmp"
 	"encoding/json"
+	"slices"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -39,6 +40,9 @@ func (d *Driver) Locate(b core.Binding) address.Location {
 		DelayQueue: o.DelayQueue,
 		DelayTiers: o.DelayTiers,
 	}
+	for _, topic := range o.topics {
+		layout.Bindings = append(slices.Clip(layout.Bindings), Binding{Exchange: topic.Exchange, Key: topic.Key, Type: topic.ExchangeType})
+	}
 	dead := cmp.Or(o.DeadQueue, ownprefix.Name(o.OwnPrefix, b.Queue)+".dead")
 	return address.Location{Server: d.dialer.Endpoint.Server(), DeadLetters: dead, Layout: layout}
 }
@@ -55,6 +59,7 @@ func (d *Driver) OptionsAt(b core.Binding, stored json.RawMessage, _ bool) (any,
 	o.Exchange = layout.Exchange
 	o.RoutingKey = layout.RoutingKey
 	o.Bindings = layout.Bindings
+	o.isStored = true
 	o.OwnPrefix = layout.OwnPrefix
 	o.DeadQueue = layout.DeadQueue
 	o.Delay = layout.Delay

@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/core/tier"
 	"github.com/goconsumer/consumer/internal/base/units"
 	"github.com/goconsumer/consumer/transport"
+	"github.com/goconsumer/consumer/transport/amqp/internal/topology"
 	"github.com/goconsumer/consumer/transport/internal/delaytiers"
 )
 
@@ -49,7 +50,7 @@ const (
 	DelayTTL    DelayMode = "ttl"
 )
 
-// Options configures a process on RabbitMQ. Zero fields take the stated defaults.
+// Options configures a process on RabbitMQ. A topic takes only Declare and ConfirmTimeout. Zero fields take the stated defaults.
 type Options struct {
 	// QueueType is the type of the declared queues. The default is quorum.
 	QueueType QueueType
@@ -98,6 +99,11 @@ type Options struct {
 	// Fields that are set override the URL. Recovery is ignored, because the driver
 	// reconnects by itself. Only Open reads it.
 	Config *amqp091.Config `json:"-"`
+
+	// topics are the bindings to core.Binding.Topics, which optionsOf sets.
+	topics []topology.Binding
+	// isStored is set by OptionsAt. Bindings then has those to the topics of that address.
+	isStored bool
 }
 
 // withDefaults leaves QueueType and Declare to newTopology, for which it matters whether they are set.
@@ -135,7 +141,8 @@ func (o Options) check() error {
 	} else if smallest := ladder.Steps()[0]; smallest > maxHeld {
 		return core.Setupf("the smallest of delay_tiers is %s: jobs with a shorter delay stay unacknowledged, and consumer_timeout defaults to 30m; add a tier of at most %s", units.FormatDuration(smallest), units.FormatDuration(maxHeld))
 	}
-	if i, err := checkBindings(o.Bindings); err != nil {
+	// An earlier release may have stored a binding that can never match.
+	if i, err := checkBindings(o.Bindings); err != nil && !o.isStored {
 		return core.SetupKeyf("amqp.bindings", "amqp.bindings[%d] %v", i, err)
 	}
 	for name, value := range o.Arguments {

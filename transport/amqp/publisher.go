@@ -11,6 +11,7 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/shared/overdue"
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
@@ -27,7 +28,7 @@ type jobPublisher struct {
 	driver    *Driver
 	lease     *confirm.Lease
 	immediate *confirm.Publisher
-	delays    *delay.Store
+	delays    *delay.Store // nil for a topic
 	timeout   time.Duration
 	// The gate has no allowance, because a channel confirms in order: later messages would wait for an abandoned one anyway.
 	gate overdue.Gate
@@ -44,6 +45,9 @@ func (d *Driver) OpenPublisher(ctx context.Context, b core.Binding) (core.Publis
 	o, err := d.optionsOf(b)
 	if err != nil {
 		return nil, err
+	}
+	if b.IsTopic {
+		return d.openTopic(ctx, b, o)
 	}
 	t := newTopology(b, o)
 	l, err := d.prepareToPublish(ctx, b, t)
@@ -64,6 +68,9 @@ func (d *Driver) prepareToPublish(ctx context.Context, b core.Binding, t topolog
 		if err := t.Declare(c); err != nil {
 			return err
 		}
+		if err := t.BindTopics(c); err != nil {
+			return err
+		}
 		return t.DeclareDelays(c)
 	}
 	if err := d.limitDeclaring(ctx, func() error { return d.calls.Do(ctx, nameOf(b, "publisher"), declare) }); err != nil {
@@ -74,7 +81,7 @@ func (d *Driver) prepareToPublish(ctx context.Context, b core.Binding, t topolog
 }
 
 // Publish implements core.PublishPort. For up to the confirm timeout, it waits for a connection
-// and retries nacked messages. It returns when ctx ends, and a message that was sent by then may still be stored.
+// and retries the nacked messages that went to one queue. It returns when ctx ends, and a message that was sent by then may still be stored.
 func (p *jobPublisher) Publish(ctx context.Context, msgs []core.Message) []error {
 	route := p.topology.Entry()
 	return p.publish(ctx, route.Exchange, route.Key, msgs)
@@ -150,6 +157,10 @@ func (p *jobPublisher) send(ctx context.Context, exchange, key string, msgs []co
 		}
 		request.Exchange = exchange
 		request.Key = key
+		if p.topology.IsTopic {
+			request.Key = m.Type
+			request.NotMandatory = true
+		}
 		immediate = append(immediate, request)
 	}
 	p.immediate.Send(immediate...)
@@ -163,8 +174,17 @@ func (p *jobPublisher) send(ctx context.Context, exchange, key string, msgs []co
 			errs[i] = core.NotStored(fmt.Errorf("%w: %w", errAwaitsTurn, ctx.Err()))
 		case !mayBeStored:
 			errs[i] = core.NotStored(errs[i])
+		case errors.Is(errs[i], confirm.ErrNacked) && exchange != "" && msgs[i].Delay <= 0:
+			errs[i] = errPartlyDelivered(exchange)
 		}
 	}
+}
+
+// errPartlyDelivered replaces the nack of an exchange, so that the message is not sent again. RabbitMQ nacks if one
+// queue refuses a message, and the other queues keep it.
+func errPartlyDelivered(exchange string) error {
+	return fmt.Errorf("%w: rabbitmq has answered with a nack, most likely because a queue that is bound to exchange %q is full and has reject-publish; "+
+		"the other queues have the message, and get it again if it is published again", brokerops.ErrPartlyDelivered, exchange)
 }
 
 // awaitResults stores n results in errs. If ctx ends first, it closes the gate until the rest have come.
@@ -186,7 +206,9 @@ func (p *jobPublisher) awaitResults(ctx context.Context, results <-chan publishR
 
 // Close implements core.PublishPort.
 func (p *jobPublisher) Close(ctx context.Context) error {
-	p.delays.Close(ctx)
+	if p.delays != nil {
+		p.delays.Close(ctx)
+	}
 	p.immediate.Close(ctx)
 	p.lease.Close(ctx)
 	p.driver.closeIfUnused(ctx)
@@ -205,6 +227,9 @@ func newMessage(m core.Message) amqp091.Publishing {
 	}
 	if len(m.Type) <= message.MaxShortString {
 		p.Type = m.Type
+	}
+	if event, ok := m.Native.(*brokerops.Event); ok {
+		describeEvent(&p, event, m.Key)
 	}
 	return p
 }

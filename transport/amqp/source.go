@@ -80,6 +80,9 @@ func (d *Driver) OpenSource(ctx context.Context, b core.Binding, n core.Notices)
 	if err != nil {
 		return nil, err
 	}
+	if b.IsTopic {
+		return nil, core.Setupf("topic %s has no queue to read: subscribe a process to it", b.Process)
+	}
 	s := &source{
 		driver: d, binding: b, options: o, topology: newTopology(b, o), log: b.Logger,
 		health:  &health{notices: n, queue: b.Queue},
@@ -147,6 +150,9 @@ func (s *source) isWorking() bool {
 
 // declareAtStart opens the promoter, which declares the delay queues, and declares the rest.
 func (s *source) declareAtStart(ctx context.Context, c *broker.Conn) (err error) {
+	if err := s.topology.CheckMatches(c); err != nil {
+		return err
+	}
 	s.delays, err = s.openPromoter(ctx)
 	if err != nil {
 		return err

@@ -94,7 +94,7 @@ func (s *source) newSubscription(queue retention.Settings) *consume.Subscription
 // noteArrival prepares a message of one of b's queues before anything reads its headers. counts says
 // whether that queue counts redeliveries.
 func noteArrival(b core.Binding, queue string, m *amqp091.Delivery, counts bool) {
-	if queue != b.Queue {
+	if queue != b.Queue || (b.Content == core.ContentForeign && isOwnJob(b, m)) {
 		return
 	}
 	switch b.Content {

@@ -28,13 +28,16 @@ var (
 
 // newTopology requires validated options.
 func newTopology(b core.Binding, o Options) topology.Topology {
+	if b.IsTopic {
+		return topology.Topology{IsTopic: true, Process: b.Process, Mode: string(cmp.Or(o.Declare, DeclareAuto)), Queue: b.Queue}
+	}
 	prefix := ownprefix.Name(o.OwnPrefix, b.Queue)
 	dead := cmp.Or(o.DeadQueue, prefix+".dead")
 	t := topology.Topology{
 		Process: b.Process, Mode: string(cmp.Or(o.Declare, DeclareAuto)), QueueType: string(cmp.Or(o.QueueType, QueueQuorum)),
 		Prefix: prefix, NamesChosen: o.OwnPrefix != "",
 		Queue: b.Queue, Route: topology.Route{Exchange: o.Exchange, Key: cmp.Or(o.RoutingKey, b.Queue)},
-		Arguments: tableOf(o.Arguments), Bindings: topologyBindings(o.Bindings),
+		Arguments: tableOf(o.Arguments), Bindings: append(topologyBindings(o.Bindings), o.topics...),
 		Priorities: b.Priority == core.PriorityLevels, SingleActive: b.Ordering == core.OrderingQueue,
 		Dead: dead, DeadRoute: topology.Route{Exchange: o.DeadExchange, Key: cmp.Or(o.DeadRoutingKey, dead)},
 		Delay: string(o.Delay), TTLQueue: o.DelayQueue,
@@ -106,6 +109,7 @@ func (d *Driver) TemporaryQueue(b core.Binding, name string) (core.Binding, func
 		return b, nil, err
 	}
 	b.Queue = name
+	b.Topics = nil
 	b.Options = Options{QueueType: o.QueueType, Prefetch: o.Prefetch, ConfirmTimeout: o.ConfirmTimeout, DelayTiers: o.DelayTiers}
 	return b, func(ctx context.Context) error {
 		return d.connected(ctx, b, "topology", func(c *broker.Conn, t topology.Topology) error { return t.Delete(c) })

@@ -23,17 +23,19 @@ import (
 // Transport makes RabbitMQ selectable in a config file.
 func Transport() transport.Transport {
 	return transport.Transport{
-		Name:        "amqp",
-		Title:       "RabbitMQ",
-		Schemes:     []string{"amqp", "amqps"},
-		TLSSchemes:  map[string]string{"amqp": "amqps"},
-		Credentials: true,
-		CheckURL:    checkURL,
-		Keys:        []schema.Key{delaytiers.Key(), ownprefix.Key(), {Name: "amqp", Keys: configKeys(), Doc: "Options of a process on RabbitMQ."}},
-		Configure:   configure,
-		QueueName:   queueName(maxQueueName),
-		Management:  true,
-		Traits:      transport.Traits{LateCounts: true, NoCountIfMissing: true},
+		Name:           "amqp",
+		Title:          "RabbitMQ",
+		Schemes:        []string{"amqp", "amqps"},
+		TLSSchemes:     map[string]string{"amqp": "amqps"},
+		Credentials:    true,
+		CheckURL:       checkURL,
+		Keys:           []schema.Key{delaytiers.Key(), ownprefix.Key(), {Name: "amqp", Keys: configKeys(), Doc: "Options of a process on RabbitMQ."}},
+		Configure:      configure,
+		TopicKeys:      topicKeys(),
+		ConfigureTopic: configureTopic,
+		QueueName:      queueName(maxQueueName),
+		Management:     true,
+		Traits:         transport.Traits{LateCounts: true, NoCountIfMissing: true},
 		Open: func(e transport.Endpoint) (core.Driver, error) {
 			return Open(e.URL, Options{TLS: e.TLS, Credentials: e.Credentials, Management: e.Management})
 		},

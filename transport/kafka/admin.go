@@ -39,6 +39,10 @@ func (d *Driver) Inspect(ctx context.Context, b core.Binding) (core.QueueStats, 
 // Diagnose implements transport.Diagnoser.
 func (d *Driver) Diagnose(ctx context.Context, b core.Binding) (findings []transport.Finding, err error) {
 	err = d.withAdmin(ctx, b, func(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) (err error) {
+		if b.IsTopic {
+			findings, err = inspect.DiagnoseEvent(ctx, cfg, adm)
+			return err
+		}
 		findings, err = inspect.Diagnose(ctx, cfg, adm)
 		if err != nil {
 			return err

@@ -20,11 +20,15 @@ func (d *Driver) configOf(b core.Binding) (*queue.Config, error) {
 	if err != nil {
 		return &queue.Config{}, err
 	}
+	subscribed, err := d.subscribedOf(b, o)
+	if err != nil {
+		return &queue.Config{}, err
+	}
 	ladder, _ := o.ladder() // validated by optionsOf
 	cfg := &queue.Config{
 		Set: topics.Set{
 			Topic: b.Queue, Group: cmp.Or(o.Group, b.Process), Ladder: ladder, Accept: b.Accept,
-			OwnPrefix: o.OwnPrefix, Topics: o.Topics, Foreign: b.Content == core.ContentForeign,
+			OwnPrefix: o.OwnPrefix, Topics: o.Topics, Subscribed: subscribed, Foreign: b.Content == core.ContentForeign,
 			Declare: string(o.Declare), Partitions: o.Partitions, Replication: o.Replication,
 		},
 		Cluster: d.clusterOf(o), Binding: b, Remembered: o.remembered, GroupIsDefault: o.Group == "",
@@ -40,7 +44,7 @@ func (d *Driver) configOf(b core.Binding) (*queue.Config, error) {
 	if o.StaticID != "" {
 		cfg.InstanceID = fmt.Sprintf("%s-%d", o.StaticID, b.Replica)
 	}
-	if key, problem, found := namesProblem(cfg.Set); found {
+	if key, problem, found := namesProblem(cfg.Set); found && !b.IsTopic {
 		return cfg, core.SetupKeyf(key, "process %s: %s %s", b.Process, key, problem)
 	}
 	if cfg.Share && b.Ordering != "" && b.Ordering != core.OrderingNone {
@@ -65,6 +69,7 @@ func strictnessOf(b core.Binding, o Options) queue.Strictness {
 type subscription struct {
 	options Options
 	queue   string
+	named   []string
 	content core.Content
 	accept  []string
 	strict  queue.Strictness
@@ -79,7 +84,7 @@ func subscriptionOf(cfg *queue.Config, o Options) subscription {
 	o.Replication = 0
 	o.Start = ""
 	o.Group = cfg.Group
-	s := subscription{options: o, queue: cfg.Topic, content: cfg.Binding.Content, accept: cfg.Accept, strict: cfg.Strict}
+	s := subscription{options: o, queue: cfg.Topic, named: cfg.Named(), content: cfg.Binding.Content, accept: cfg.Accept, strict: cfg.Strict}
 	if cfg.Strict != queue.StrictNone {
 		s.strictBy = cfg.Binding.Ordering
 	}
@@ -89,6 +94,9 @@ func subscriptionOf(cfg *queue.Config, o Options) subscription {
 // consumerConfigOf is configOf with the check that only a source needs.
 func (d *Driver) consumerConfigOf(b core.Binding) (*queue.Config, error) {
 	cfg, err := d.configOf(b)
+	if err == nil && b.IsTopic {
+		err = core.Setupf("topic %s has no group to read it: subscribe a process to it", b.Process)
+	}
 	if err == nil && cfg.Strict == queue.StrictAll && b.Ordering != core.OrderingKey && b.Ordering != core.OrderingPartition {
 		err = core.SetupKeyf("kafka.retry_order", "process %s: kafka.retry_order: strict requires an ordering: set ordering to key or partition, or remove retry_order", b.Process)
 	}
@@ -97,9 +105,15 @@ func (d *Driver) consumerConfigOf(b core.Binding) (*queue.Config, error) {
 
 // optionsOf returns the binding's options, or the driver's if it has none.
 func (d *Driver) optionsOf(b core.Binding) (Options, error) {
+	if b.IsTopic {
+		return d.topicOptionsOf(b)
+	}
 	o, err := core.OptionsOf(b, d.options)
 	if err != nil {
 		return o, err
+	}
+	if b.Options != nil && o.Partitioner != "" {
+		return o, core.Setupf("process %s has a Partitioner, which only a topic takes", b.Process)
 	}
 	o = o.withDefaults()
 	return o, o.validate()

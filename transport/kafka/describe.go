@@ -14,6 +14,9 @@ var _ messaging.Describer = (*Driver)(nil)
 // DescribeQueue supplies the attributes of spans. It is not for applications.
 func (d *Driver) DescribeQueue(b core.Binding) messaging.Queue {
 	first, _, _ := strings.Cut(d.cluster.Seeds(), ",")
+	if b.IsTopic {
+		return messaging.Queue{Server: first, Message: describeMessage}
+	}
 	return messaging.Queue{Server: first, Group: d.Locate(b).Group, Message: describeMessage}
 }
 

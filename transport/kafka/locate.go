@@ -33,6 +33,7 @@ type storedLayout struct {
 	Start        Start
 	RetryOrder   core.RetryOrder
 	DelayTiers   []time.Duration
+	Subscribed   []string `json:",omitempty"`
 	// Remembered is added by Progress.
 	Remembered queue.Remembered `json:",omitempty"`
 }
@@ -49,6 +50,10 @@ func (d *Driver) Locate(b core.Binding) address.Location {
 		Start:        o.Start,
 		RetryOrder:   o.RetryOrder,
 		DelayTiers:   o.DelayTiers,
+	}
+	subscribed, _ := d.subscribedOf(b, o)
+	for _, topic := range subscribed {
+		layout.Subscribed = append(layout.Subscribed, topic.Name)
 	}
 	own := topics.Set{Topic: b.Queue, Group: layout.Group, OwnPrefix: o.OwnPrefix}
 	return address.Location{Server: d.cluster.Seeds(), Group: layout.Group, DeadLetters: own.Dead(), Layout: layout}
@@ -71,8 +76,16 @@ func (d *Driver) OptionsAt(b core.Binding, stored json.RawMessage, isShared bool
 	o.RetryOrder = layout.RetryOrder
 	o.DelayTiers = layout.DelayTiers
 	o.remembered = layout.Remembered
-	if isShared {
-		// The new group reads the job topics itself, so only the retries and dead letters are left here.
+	o.isStored = true
+	o.subscribed = layout.Subscribed
+	if !isShared {
+		return o, err
+	}
+	// The new group reads the shared job topics itself. The retries and dead letters are left here, and so are the jobs
+	// in a subscriber's own topic.
+	o.subscribed = nil
+	hasOwnTopic := len(layout.Subscribed) > 0 && !slices.Contains(layout.Subscribed, b.Queue) && len(o.Topics) == 0 && o.TopicPattern == ""
+	if !hasOwnTopic {
 		const matchesNoTopic = "_"
 		o.Topics = nil
 		o.TopicPattern = matchesNoTopic

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"math"
 	"regexp"
+	"slices"
 	"time"
 	"unicode/utf8"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/internal/delaytiers"
 	"github.com/goconsumer/consumer/transport/kafka/internal/group"
+	"github.com/goconsumer/consumer/transport/kafka/internal/producer"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
 )
 
@@ -78,7 +80,8 @@ const (
 	ModeShare Mode = "share"
 )
 
-// Options of a process on Kafka. Zero fields take the stated defaults.
+// Options of a process on Kafka. Zero fields take the stated defaults. A topic takes only Declare, Partitions,
+// Replication, Partitioner, Compression, OAuth and SASL.
 type Options struct {
 	// Group is the id of the consumer group or share group. The default is the process name.
 	Group string
@@ -99,7 +102,10 @@ type Options struct {
 	// Replication is the replication factor of the topics that are created. The default is 3, or the number of
 	// brokers if that is lower.
 	Replication int
-	// core.RetryOrder selects whether later records of a key wait for a retry. The default is that of the process.
+	// Partitioner is the client library whose default partition the key of a topic's event gets: java, sarama or
+	// librdkafka. The default is java, which a process always uses.
+	Partitioner string
+	// RetryOrder selects whether later records of a key wait for a retry. The default is that of the process.
 	RetryOrder core.RetryOrder
 	// Window is the number of unfinished records buffered per partition; default 2000. Finished
 	// records above the committed offset do not count.
@@ -132,7 +138,10 @@ type Options struct {
 	// SASL is any franz-go mechanism, such as AWS MSK IAM. It takes precedence over OAuth.
 	SASL sasl.Mechanism
 
-	remembered queue.Remembered // set by OptionsAt
+	// These are set by OptionsAt. With isStored, subscribed replaces core.Binding.Topics.
+	remembered queue.Remembered
+	isStored   bool
+	subscribed []string
 }
 
 // OAuth is the source of OAUTHBEARER tokens. Set either TokenFile or TokenCommand.
@@ -168,6 +177,8 @@ func (o Options) validate() error {
 	switch _, knownCodec := codecOf(o.Compression); {
 	case o.Compression != "" && !knownCodec:
 		return core.SetupKeyf("kafka.compression", "kafka.compression %q is unknown: use none, gzip, snappy, lz4 or zstd", o.Compression)
+	case !slices.Contains([]string{"", producer.Java, producer.Sarama, producer.Librdkafka}, o.Partitioner):
+		return core.SetupKeyf("kafka.partitioner", "kafka.partitioner %q is unknown: use java, sarama or librdkafka", o.Partitioner)
 	case o.OAuth.TokenFile != "" && len(o.OAuth.TokenCommand) > 0:
 		return core.SetupKeyf("kafka.oauth", "kafka.oauth has both token_file and token_command: remove one")
 	case len(o.Group) > math.MaxInt16 || !utf8.ValidString(o.Group):

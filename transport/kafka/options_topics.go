@@ -12,10 +12,12 @@ import (
 
 var topicName = regexp.MustCompile(`^[A-Za-z0-9._-]{1,249}$`)
 
+func isTopicName(name string) bool { return topicName.MatchString(name) && name != "." && name != ".." }
+
 // topicsProblem returns a config key and what is wrong with it, as the rest of a sentence.
 func (o Options) topicsProblem() (key, problem string, found bool) {
 	for i, name := range o.Topics {
-		if !topicName.MatchString(name) || name == "." || name == ".." {
+		if !isTopicName(name) {
 			return "kafka.topics", fmt.Sprintf("has %q, which is not a Kafka topic name: use up to 249 letters, digits, dots, _ and -, or set kafka.topic_pattern", name), true
 		}
 		if slices.Contains(o.Topics[:i], name) {
@@ -28,6 +30,8 @@ func (o Options) topicsProblem() (key, problem string, found bool) {
 		return "", "", false
 	case err != nil:
 		problem = fmt.Sprintf(`is not a regular expression (%v): write it like shop\..*`, err)
+	case !o.isStored && !topics.CanMatch(o.TopicPattern):
+		problem = `can match no topic, whose name has only letters, digits, dots, _ and -, and does not start with _: write it like shop\..*`
 	case len(o.Topics) > 0:
 		problem = "cannot be combined with kafka.topics: remove one, or add the names to the pattern with |"
 	case o.Mode == ModeShare:
@@ -50,6 +54,8 @@ func namesProblem(t topics.Set) (key, problem string, found bool) {
 		return "queue", fmt.Sprintf(text, t.Group, length, length-excess), true
 	case slices.ContainsFunc(t.Topics, t.IsOwn):
 		return "kafka.topics", ownTopicProblem, true
+	case slices.ContainsFunc(t.Named(), t.IsOwn):
+		return "queue", "gives a retry or dead-letter topic the name of a topic that the process subscribes to: choose another", true
 	}
 	return "", "", false
 }

@@ -41,23 +41,35 @@ func (d *Driver) OpenPublisher(ctx context.Context, b core.Binding) (core.Publis
 	if err != nil {
 		return nil, err
 	}
-	var info topics.Info
-	err = cfg.UseAdmin(func(adm *cluster.Admin) (err error) {
-		info, err = cfg.Ensure(ctx, adm, false)
-		return err
-	})
+	if b.IsTopic {
+		return d.openTopic(ctx, cfg)
+	}
+	info, err := ensureToPublish(cfg, func(adm *cluster.Admin) (topics.Info, error) { return cfg.Ensure(ctx, adm, false) })
 	if err != nil {
 		return nil, err
-	}
-	warnOfTopic(b, info.Refused)
-	for _, problem := range info.Problems {
-		if risk, ok := problem.Risk(); ok {
-			risk.Log(b.Logger)
-		}
 	}
 	// Most publishers of a host never publish, so they get no client yet.
 	sender := producer.NewSender(cfg.Cluster, b, nil, info.MaxBytes, producer.PublishTimeout)
 	return &publisher{driver: d, cfg: cfg, guard: d.guardOf(cfg), sender: sender}, nil
+}
+
+// ensureToPublish calls ensure, and logs its findings.
+func ensureToPublish(cfg *queue.Config, ensure func(*cluster.Admin) (topics.Info, error)) (info topics.Info, err error) {
+	err = cfg.UseAdmin(func(adm *cluster.Admin) (err error) {
+		info, err = ensure(adm)
+		return err
+	})
+	if err != nil {
+		return info, err
+	}
+	warnOfTopic(cfg.Binding, info.Refused)
+	warnOfShortfalls(cfg.Binding, info.Shortfalls)
+	for _, problem := range info.Problems {
+		if risk, ok := problem.Risk(); ok {
+			risk.Log(cfg.Binding.Logger)
+		}
+	}
+	return info, nil
 }
 
 // Publish implements core.PublishPort. Jobs go to the due topic if the process only reads its job

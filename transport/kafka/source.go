@@ -43,6 +43,7 @@ func (d *Driver) OpenSource(ctx context.Context, b core.Binding, n core.Notices)
 		return nil, err
 	}
 	warnOfTopic(b, info.Refused)
+	warnOfShortfalls(b, info.Shortfalls)
 	for _, warning := range info.Warnings {
 		warnOfTopic(b, warning)
 	}

@@ -28,12 +28,20 @@ func (d *Driver) Topology(b core.Binding) ([]transport.Object, error) {
 	if err != nil {
 		return nil, err
 	}
+	if b.IsTopic {
+		return []transport.Object{cfg.Event().Object()}, nil
+	}
 	return cfg.Objects(), nil
 }
 
 // DiffTopology implements transport.TopologyManager.
 func (d *Driver) DiffTopology(ctx context.Context, b core.Binding) (objects []transport.Object, err error) {
 	err = d.withAdmin(ctx, b, func(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) error {
+		if b.IsTopic {
+			state, err := cfg.Event().Describe(ctx, adm)
+			objects = []transport.Object{cfg.Event().Diff(state)}
+			return err
+		}
 		state, err := cfg.Describe(ctx, adm, topics.Search{Tiers: true})
 		if state.Details == nil {
 			return err
@@ -51,6 +59,13 @@ func (d *Driver) ApplyTopology(ctx context.Context, b core.Binding) error {
 		return err
 	}
 	return cfg.UseAdmin(func(adm *cluster.Admin) error {
+		if b.IsTopic {
+			topic := cfg.Event()
+			topic.Declare = topics.DeclareAuto
+			info, err := topic.Ensure(ctx, adm)
+			warnOfTopic(b, info.Refused)
+			return err
+		}
 		existing, err := cfg.Existing(ctx, adm, topics.Search{})
 		if err != nil {
 			return err
@@ -74,6 +89,8 @@ func (d *Driver) TemporaryQueue(b core.Binding, name string) (core.Binding, func
 	o.Topics = nil
 	o.TopicPattern = ""
 	o.OwnPrefix = ""
+	o.subscribed = nil
+	b.Topics = nil
 	b.Queue = name
 	b.Options = o
 	b.Content = core.ContentEnvelopes

@@ -20,16 +20,18 @@ import (
 // Transport makes Kafka selectable in a config file.
 func Transport() transport.Transport {
 	return transport.Transport{
-		Name:        "kafka",
-		Title:       "Kafka",
-		Schemes:     []string{"kafka", "kafka+tls", "kafka+ssl"},
-		QueueName:   topicNameType(),
-		TLSSchemes:  map[string]string{"kafka": "kafka+tls"},
-		Credentials: true,
-		CheckURL:    checkURL,
-		Keys:        []schema.Key{delaytiers.Key(), ownprefix.Key(), {Name: "kafka", Keys: configKeys(), Doc: "Options of a process on Kafka."}},
-		Configure:   configure,
-		Traits:      transport.Traits{BacklogPerProcess: true, ReadyIncludesInFlight: true},
+		Name:           "kafka",
+		Title:          "Kafka",
+		Schemes:        []string{"kafka", "kafka+tls", "kafka+ssl"},
+		QueueName:      topicNameType(),
+		TLSSchemes:     map[string]string{"kafka": "kafka+tls"},
+		Credentials:    true,
+		CheckURL:       checkURL,
+		Keys:           []schema.Key{delaytiers.Key(), ownprefix.Key(), {Name: "kafka", Keys: configKeys(), Doc: "Options of a process on Kafka."}},
+		Configure:      configure,
+		TopicKeys:      topicKeys(),
+		ConfigureTopic: configureTopic,
+		Traits:         transport.Traits{BacklogPerProcess: true, ReadyIncludesInFlight: true},
 		Open: func(e transport.Endpoint) (core.Driver, error) {
 			return Open(e.URL, Options{TLS: e.TLS, Credentials: e.Credentials})
 		},
@@ -84,32 +86,21 @@ func configKeys() []schema.Key {
 }
 
 func configure(p transport.Process) any {
-	o := Options{
-		Group:            transport.Get[string](p, "kafka.group"),
-		OwnPrefix:        transport.Get[string](p, "own_prefix"),
-		Topics:           transport.List[string](p, "kafka.topics"),
-		TopicPattern:     transport.Get[string](p, "kafka.topic_pattern"),
-		Start:            Start(transport.Get[string](p, "kafka.start")),
-		Declare:          Declare(transport.Get[string](p, "kafka.declare")),
-		Partitions:       transport.Get[int](p, "kafka.partitions"),
-		Replication:      transport.Get[int](p, "kafka.replication"),
-		RetryOrder:       core.RetryOrder(transport.Get[string](p, "kafka.retry_order")),
-		Window:           transport.Get[int](p, "kafka.window"),
-		Protocol:         Protocol(transport.Get[string](p, "kafka.protocol")),
-		Mode:             Mode(transport.Get[string](p, "kafka.mode")),
-		StaticID:         transport.Get[string](p, "kafka.static_id"),
-		SessionTimeout:   transport.Get[time.Duration](p, "kafka.session_timeout"),
-		RebalanceTimeout: transport.Get[time.Duration](p, "kafka.rebalance_timeout"),
-		DelayTiers:       delaytiers.Get(p),
-		Compression:      transport.Get[string](p, "kafka.compression"),
-		OAuth:            configureOAuth(p),
-	}
+	o := configureProducer(p)
+	o.Group = transport.Get[string](p, "kafka.group")
+	o.OwnPrefix = transport.Get[string](p, "own_prefix")
+	o.Topics = transport.List[string](p, "kafka.topics")
+	o.TopicPattern = transport.Get[string](p, "kafka.topic_pattern")
+	o.Start = Start(transport.Get[string](p, "kafka.start"))
+	o.RetryOrder = core.RetryOrder(transport.Get[string](p, "kafka.retry_order"))
+	o.Window = transport.Get[int](p, "kafka.window")
+	o.Protocol = Protocol(transport.Get[string](p, "kafka.protocol"))
+	o.Mode = Mode(transport.Get[string](p, "kafka.mode"))
+	o.StaticID = transport.Get[string](p, "kafka.static_id")
+	o.SessionTimeout = transport.Get[time.Duration](p, "kafka.session_timeout")
+	o.RebalanceTimeout = transport.Get[time.Duration](p, "kafka.rebalance_timeout")
+	o.DelayTiers = delaytiers.Get(p)
 	p.SetDefault("kafka.group", p.Name()) // Options.Group stays empty, which tells that the user has not chosen it.
-	if brokerops.IsEmbedded(p.URL()) {    // a single node without topics or logins
-		o.Replication = 0
-		o.Declare = DeclareAuto
-		o.OAuth = OAuth{}
-	}
 	if o.Mode == ModeShare {
 		validateShareMode(p, o)
 	} else {
@@ -119,6 +110,23 @@ func configure(p transport.Process) any {
 	validateOrdering(p, o)
 	if o.RetryOrder != "" && transport.Get[string](p, "ordering") != string(core.OrderingNone) {
 		p.SetDefault("retry_order", string(o.RetryOrder))
+	}
+	return o
+}
+
+// configureProducer reads the keys that a process and a topic have in common.
+func configureProducer(p transport.Process) Options {
+	o := Options{
+		Declare:     Declare(transport.Get[string](p, "kafka.declare")),
+		Partitions:  transport.Get[int](p, "kafka.partitions"),
+		Replication: transport.Get[int](p, "kafka.replication"),
+		Compression: transport.Get[string](p, "kafka.compression"),
+		OAuth:       configureOAuth(p),
+	}
+	if brokerops.IsEmbedded(p.URL()) { // a single node without topics or logins
+		o.Replication = 0
+		o.Declare = DeclareAuto
+		o.OAuth = OAuth{}
 	}
 	return o
 }

@@ -27,6 +27,8 @@ const (
 	Refused   Cause = "refused"    // The server has answered with any other error.
 	// NoConnections means that the server has reached a limit of connections.
 	NoConnections Cause = "no_connections"
+	// PartlyDelivered means that the queue of one subscriber refuses an event, which the others have.
+	PartlyDelivered Cause = "partly_delivered"
 	// Lost means that data is gone. A later success does not bring it back.
 	Lost Cause = "lost"
 )

@@ -16,6 +16,8 @@ type Binding struct {
 	Arguments amqp091.Table
 	// ExchangeType is the type with which a missing exchange is created. Without it, none is created.
 	ExchangeType string
+	// IsTopic marks the subscription to a topic; see TopicBinding.
+	IsTopic bool
 }
 
 // BindingObjects lists the Bindings and their exchanges in declaration order.
@@ -55,7 +57,10 @@ func (t Topology) DeclareBindings(c *broker.Conn) error {
 func (o Object) Awaited() bool { return o.Kind == KindExchange && o.Type == "" }
 
 // errAwaited is not a *core.SetupError, because the exchange's owner may start later.
-func errAwaited(exchange string) error {
+func (t Topology) errAwaited(exchange string) error {
+	if t.subscribesTo(exchange) {
+		return fmt.Errorf("exchange %q does not exist yet: start its owner, correct the topic's name, or set the topic's amqp.declare to auto", exchange)
+	}
 	return fmt.Errorf("exchange %q of amqp.bindings does not exist yet: start its owner, correct the name, or give the binding a type to create it", exchange)
 }
 

@@ -15,6 +15,9 @@ import (
 // Declare declares or checks the job queue, the dead-letter queue and their routes, as
 // Mode says. A permanent failure is a *core.SetupError.
 func (t Topology) Declare(c *broker.Conn) error {
+	if t.IsTopic {
+		return t.declareTopic(c)
+	}
 	if err := t.CheckOwnership(c); err != nil {
 		return err
 	}
@@ -46,6 +49,9 @@ func (t Topology) Creates(o Object) bool {
 	isExternalQueue := o.External && o.Kind == KindQueue
 	if t.Mode == None || isExternalQueue || o.Awaited() {
 		return false
+	}
+	if t.IsTopic {
+		return t.Mode != Passive
 	}
 	return t.Mode != Passive || slices.ContainsFunc(t.delayObjects(), func(d Object) bool {
 		return d.Kind == o.Kind && d.Name == o.Name && d.Route == o.Route
@@ -97,7 +103,7 @@ func (t Topology) declareAll(c *broker.Conn, objects []Object) error {
 			return core.SetupKeyf("amqp.delay_queue", "process %s: amqp.delay_queue %q does not exist: create it with x-dead-letter-exchange and x-dead-letter-routing-key that lead to queue %q, or use amqp.delay: tiers", t.Process, o.Name, t.Queue)
 		}
 		if o.Awaited() {
-			return errAwaited(o.Name)
+			return t.errAwaited(o.Name)
 		}
 		err := broker.OnChannel(c, o.declare)
 		// AMQP cannot check for a binding. If both ends existed and this user may not bind
@@ -175,14 +181,14 @@ func (t Topology) declareError(c *broker.Conn, o Object, err error) error {
 // *core.SetupError.
 func (t Topology) Explain(kind, name string, err error) error {
 	setup := func(format string, args ...any) error {
-		return &core.SetupError{Key: "amqp.declare", Sentence: fmt.Sprintf("process %s: %s %q", t.Process, kind, name) + fmt.Sprintf(format, args...), Err: broker.MarkDenial(err)}
+		return &core.SetupError{Key: "amqp.declare", Sentence: fmt.Sprintf("%s: %s %q", t.subject(), kind, name) + fmt.Sprintf(format, args...), Err: broker.MarkDenial(err)}
 	}
 	switch broker.Code(err) {
 	case amqp091.PreconditionFailed:
 		return setup(" cannot be declared: %s; change amqp.arguments", broker.Cause(err))
 	case amqp091.NotFound:
 		if broker.IsNotFound(err) { // otherwise its node is down and may return
-			return setup(" does not exist: create it, or let this process do it with amqp.declare: auto or missing")
+			return setup(" does not exist: create it, or let consumer do it with amqp.declare: auto")
 		}
 	case amqp091.AccessRefused:
 		return setup(": the user of the URL lacks a permission: %s; grant it (configure to declare, write on a bound queue or a dead-letter exchange, "+

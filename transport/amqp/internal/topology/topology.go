@@ -46,6 +46,8 @@ const (
 
 // Topology describes the broker objects of one process.
 type Topology struct {
+	// IsTopic means that the only object is an exchange, whose name is Queue. Only Process and Mode are set besides.
+	IsTopic   bool
 	Process   string
 	Mode      string
 	QueueType string
@@ -142,6 +144,9 @@ func (t Topology) PluginExchange() string { return t.Prefix + ".delayed" }
 
 // Objects lists all objects in declaration order.
 func (t Topology) Objects() []Object {
+	if t.IsTopic {
+		return []Object{t.topicExchange()}
+	}
 	return slices.Concat(t.jobObjects(), t.delayObjects(), t.BindingObjects())
 }
 

@@ -273,7 +273,7 @@ func (m *member) applyCommit(snap *snapshot) {
 // isDeleted reports whether a commit failed because the owner of a job topic has deleted it. Nothing
 // is left to commit then, and an error would slow down the commits of the other topics.
 func (p *partition) isDeleted(err error) bool {
-	return p.kind == jobTopic && !p.source.cfg.OwnsJobTopic() && cluster.IsAny(err, kerr.UnknownTopicOrPartition, kerr.UnknownTopicID)
+	return p.kind == jobTopic && p.source.cfg.OnlyReads(p.topic) && cluster.IsAny(err, kerr.UnknownTopicOrPartition, kerr.UnknownTopicID)
 }
 
 // isRebalanceError reports whether a commit failed because of a rebalance, after which its

@@ -120,7 +120,7 @@ func newPartition(m *member, tp topicPartition, topicID [16]byte) *partition {
 		p.tierDelay = delay
 	case tp.topic == s.cfg.Due():
 		p.kind = dueTopic
-	case s.cfg.Strict == queue.StrictAll, s.cfg.Strict == queue.StrictOwn && !s.cfg.Foreign:
+	case s.cfg.Strict == queue.StrictAll, s.cfg.Strict == queue.StrictOwn && (!s.cfg.IsForeign(tp.topic) || s.cfg.Subscribes(tp.topic)):
 		p.strict = true
 	}
 	// A process that only reads its job topics gets its published jobs through the due topic.
@@ -202,7 +202,7 @@ func (p *partition) load(r *kgo.Record) *entry {
 // admit prepares the entry of a job topic's record.
 func (p *partition) admit(e *entry) {
 	message.Admit(e.record, p.source.cfg.Binding.Content)
-	e.foreign = p.source.cfg.Foreign
+	e.foreign = p.source.cfg.IsForeign(p.topic)
 	if !p.positionIDs {
 		p.marker.Mark(e.record)
 	}

@@ -207,7 +207,7 @@ func Capabilities(cfg *queue.Config) core.Capabilities {
 	if cfg.Strict != queue.StrictNone {
 		order = "jobs are ordered within a partition, and later jobs wait for a retry; delayed and replayed jobs are not ordered, nor are records without a key under ordering: key"
 	}
-	if cfg.Strict == queue.StrictOwn && cfg.Binding.Content != core.ContentEnvelopes {
+	if cfg.Strict == queue.StrictOwn && cfg.Binding.Content != core.ContentEnvelopes && len(cfg.Subscribed) == 0 {
 		order += "; later records overtake the retry of another program's record"
 	}
 	return core.Capabilities{

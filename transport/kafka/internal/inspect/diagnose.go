@@ -118,7 +118,7 @@ func diagnoseJobTopic(cfg *queue.Config, state topics.State, name string) (findi
 			Message:     fmt.Sprintf("topic %s keeps records for %s", name, retention),
 			Consequence: "jobs that wait longer are deleted", Fix: "keep retention.ms above the longest backlog or outage"})
 	}
-	if !cfg.OwnsJobTopic() && len(state.Configs[name]) == 0 {
+	if cfg.OnlyReads(name) && len(state.Configs[name]) == 0 {
 		findings = append(findings, transport.Finding{Check: topics.CheckRetention, Severity: transport.SeverityInfo,
 			Message:     "the configs of topic " + name + " cannot be read",
 			Consequence: "nothing warns before its retention deletes waiting jobs", Fix: "grant DESCRIBE_CONFIGS on the topic"})

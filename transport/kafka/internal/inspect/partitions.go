@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
+	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
 )
 
 // jobPartitions counts the partitions of the job topics. It is 0 for a share group, whose members share partitions.
@@ -19,14 +20,23 @@ func jobPartitions(cfg *queue.Config, existing kadm.TopicDetails) (n int) {
 	if cfg.Share {
 		return 0
 	}
-	return slicex.Sum(cfg.JobTopics(existing), func(name string) int { return len(existing[name].Partitions) })
+	return slicex.Sum(busyTopics(cfg, existing), func(name string) int { return len(existing[name].Partitions) })
+}
+
+// busyTopics leaves out a subscriber's own topic, whose partitions do not help with a backlog of events.
+func busyTopics(cfg *queue.Config, existing kadm.TopicDetails) []string {
+	hasOwnTopic := len(cfg.Subscribed) > 0 && !cfg.HasSeveral() && !cfg.Subscribes(cfg.Topic)
+	return slices.DeleteFunc(cfg.JobTopics(existing), func(name string) bool { return hasOwnTopic && name == cfg.Topic })
 }
 
 // diagnosePartitions reports workers that cannot get a partition, or that a second one could not.
 func diagnosePartitions(ctx context.Context, cfg *queue.Config, adm *cluster.Admin, existing kadm.TopicDetails) []transport.Finding {
 	const check = "partitions"
-	partitions, names := jobPartitions(cfg, existing), cfg.JobTopics(existing)
-	takesDefault := !cfg.Share && cfg.OwnsJobTopic() && !existing.Has(cfg.Topic) && cfg.Partitions == 0
+	if shortfalls := cfg.Shortfalls(existing); shortfalls != nil {
+		return diagnoseShortfalls(shortfalls)
+	}
+	partitions, names := jobPartitions(cfg, existing), busyTopics(cfg, existing)
+	takesDefault := !cfg.Share && cfg.OwnsJobTopic() && !existing.Has(cfg.Topic) && len(cfg.Sized()) == 0
 	if takesDefault {
 		return []transport.Finding{{Check: check, Severity: transport.SeverityInfo,
 			Message:     "topic " + cfg.Topic + " will get the brokers' num.partitions, which is 1 by default",
@@ -40,13 +50,12 @@ func diagnosePartitions(ctx context.Context, cfg *queue.Config, adm *cluster.Adm
 		Check: check, Severity: transport.SeverityInfo,
 		Message:     fmt.Sprintf("the partition count of %s is %d, and the number of workers is %d", strings.Join(names, ", "), partitions, workers),
 		Consequence: "only one worker for each partition gets jobs",
-		Fix: fmt.Sprintf("run kafka-topics.sh --bootstrap-server HOST:PORT --alter --topic %s --partitions %d, while no ordered jobs wait: keys then change their partitions",
-			names[0], max(2*workers, 2*partitions, cfg.Partitions)),
+		Fix:         topics.AddPartitionsAdvice(names[0], max(2*workers, 2*partitions, cfg.Partitions)),
 	}
 	if len(existing[cfg.Due()].Partitions) <= partitions {
 		finding.Fix += "; do the same for " + cfg.Due()
 	}
-	if !cfg.OwnsJobTopic() {
+	if cfg.OnlyReads(names[0]) && !cfg.Subscribes(names[0]) {
 		finding.Fix = "raise concurrency, or ask the topic's owner for more partitions"
 	}
 	switch {

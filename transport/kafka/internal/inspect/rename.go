@@ -45,6 +45,9 @@ func FindRename(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) (*ad
 // findEarlierGroup returns "" if there is none. A group that the user may not read is another team's.
 func findEarlierGroup(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) (string, error) {
 	byPrefix, err := retryTopics(ctx, cfg, adm)
+	if err == nil && len(cfg.Subscribed) > 0 {
+		err = addAllPrefixes(ctx, adm, byPrefix)
+	}
 	delete(byPrefix, cfg.Prefix())
 	if err != nil || len(byPrefix) == 0 {
 		return "", err
@@ -63,6 +66,17 @@ func findEarlierGroup(ctx context.Context, cfg *queue.Config, adm *cluster.Admin
 		}
 	}
 	return "", nil
+}
+
+// addAllPrefixes adds those of the other queues. A subscriber gets the same events under any queue's name.
+func addAllPrefixes(ctx context.Context, adm *cluster.Admin, byPrefix map[string][]string) error {
+	names, err := adm.AllTopics(ctx, 0)
+	for _, name := range names {
+		if prefix, isState := strings.CutSuffix(name, topics.StateSuffix); isState && byPrefix[prefix] == nil {
+			byPrefix[prefix] = []string{name}
+		}
+	}
+	return cluster.Wrap("list topics", err)
 }
 
 // earlierGroupAt returns the group whose topics have a prefix, if it has read one of the process's topics with one of

@@ -1,6 +1,8 @@
 package producer
 
 import (
+	"hash/crc32"
+	"hash/fnv"
 	"math"
 	"math/rand/v2"
 
@@ -10,15 +12,41 @@ import (
 // bytesInARow is about ten small jobs. The client's default of 64 KiB gives hundreds in a row to one worker.
 const bytesInARow = 2 << 10
 
+// The client libraries whose default hashes PartitionerOf knows.
+const (
+	Java       = "java"
+	Sarama     = "sarama"
+	Librdkafka = "librdkafka"
+)
+
 // Partitioner hashes keys as Kafka's own clients do. Records without a key go to the partitions in turn. One follows
 // its predecessor only if that is still unconfirmed, so that the records of a burst share batches.
 func Partitioner() kgo.Partitioner { return partitioner{} }
 
-type partitioner struct{}
+// PartitionerOf is Partitioner with the hash of a client library. The default is Java.
+func PartitionerOf(library string) kgo.Partitioner {
+	switch library {
+	case Sarama:
+		return partitioner{hasher: kgo.SaramaCompatHasher(fnv1a)}
+	case Librdkafka:
+		return partitioner{hasher: func(key []byte, n int) int { return int(crc32.ChecksumIEEE(key) % uint32(n)) }}
+	}
+	return partitioner{}
+}
+
+func fnv1a(key []byte) uint32 {
+	hash := fnv.New32a()
+	_, _ = hash.Write(key) // It never fails.
+	return hash.Sum32()
+}
+
+type partitioner struct {
+	hasher kgo.PartitionerHasher // nil for Java's
+}
 
 // ForTopic implements kgo.Partitioner.
-func (partitioner) ForTopic(topic string) kgo.TopicPartitioner {
-	return &topicPartitioner{TopicPartitioner: kgo.StickyKeyPartitioner(nil).ForTopic(topic), current: -1}
+func (p partitioner) ForTopic(topic string) kgo.TopicPartitioner {
+	return &topicPartitioner{TopicPartitioner: kgo.StickyKeyPartitioner(p.hasher).ForTopic(topic), current: -1}
 }
 
 // topicPartitioner embeds the partitioner for keys. The client does not call it concurrently.

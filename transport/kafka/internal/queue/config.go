@@ -22,7 +22,7 @@ type Strictness uint8
 const (
 	// StrictNone is retry_order: relaxed.
 	StrictNone Strictness = iota
-	// StrictOwn is the default: the jobs that were published with a key, but not other programs' records.
+	// StrictOwn is the default: the jobs and the events of a topic that have a key, but not other programs' records.
 	StrictOwn
 	// StrictAll applies if the user has set an ordering, or retry_order: strict.
 	StrictAll
@@ -52,6 +52,11 @@ type Config struct {
 	RebalanceTimeout time.Duration
 	// RiskInterval is the time between two checks for settings that can lose jobs.
 	RiskInterval time.Duration
+}
+
+// Event returns the topic of a binding that has IsTopic set.
+func (c *Config) Event() topics.Event {
+	return topics.Event{Name: c.Topic, Declare: c.Declare, Partitions: c.Partitions, Replication: c.Replication}
 }
 
 // ConsumerGroup returns the id of the consumer group. In share mode that group reads only the

@@ -63,7 +63,7 @@ func (s *Source) takeLocked(limit int) ([]*core.Delivery, error) {
 		a.inFlight = true
 		s.retries.BeginFlightLocked()
 		d := message.Delivery(a.record, s.cfg.Binding.Content)
-		d.Foreign = s.cfg.Foreign
+		d.Foreign = s.cfg.IsForeign(a.record.Topic)
 		d.ID = message.ID(a.record)
 		d.Found = core.Count{N: a.redeliveries}
 		d.Lost = a.lost

@@ -32,6 +32,7 @@ type Queue struct {
 	Ordering            core.Ordering
 	RetryOrderIsAssumed bool
 	Subscriber          core.Subscriber
+	Subscribed          []core.Binding
 	Decoder             core.Decoder // makes the queue foreign
 	Client              *kgo.Client  // produces to the partition set in each record
 	Admin               *kadm.Client
@@ -87,6 +88,7 @@ func (q *Queue) Binding() core.Binding {
 	b := core.Binding{Process: "job", Queue: q.Topic, Concurrency: 8, Ordering: q.Ordering, Logger: slog.New(slog.NewTextHandler(q.Logs, nil))}
 	b.RetryOrderIsAssumed = q.RetryOrderIsAssumed
 	b.Subscriber = q.Subscriber
+	b.Topics = q.Subscribed
 	return core.Parser{Decoder: q.Decoder}.Bind(b)
 }
 

@@ -28,26 +28,35 @@ const stateSegmentBytes = "2097152"
 // the message in base64 and the decoded payload.
 const envelopeGrowth = 3
 
-// Create creates the missing topics that the process owns. The dead-letter topic gets one partition,
+// Create creates the missing topics that the process owns or subscribes to. The dead-letter topic gets one partition,
 // to keep its order. It returns a warning if the cluster has refused min.insync.replicas.
 func (t Set) Create(ctx context.Context, adm *cluster.Admin, existing kadm.TopicDetails) (warning string, err error) {
 	if err := t.CheckOwnership(ctx, adm, existing); err != nil {
 		return "", err
 	}
-	if !slices.ContainsFunc(t.Owned(), func(name string) bool { return !existing.Has(name) }) {
-		return "", nil
+	warning, err = t.createSubscribed(ctx, adm, existing)
+	if err != nil || !slices.ContainsFunc(t.Owned(), func(name string) bool { return !existing.Has(name) }) {
+		return warning, err
 	}
+	return t.withReplication(ctx, adm, func(ctx context.Context, adm *cluster.Admin, replication int16, settings map[string]*string) error {
+		return t.createMissing(ctx, adm, existing, replication, settings)
+	})
+}
+
+// withReplication calls create with the replication factor and the settings that go with it, and again without the
+// settings if the cluster refuses them.
+func (t Set) withReplication(ctx context.Context, adm *cluster.Admin, create func(context.Context, *cluster.Admin, int16, map[string]*string) error) (warning string, err error) {
 	err = adm.Dedicated(ctx, func(ctx context.Context, adm *cluster.Admin) error {
 		replication, settings, err := t.replication(ctx, adm)
 		if err != nil {
 			return err
 		}
-		err = t.createMissing(ctx, adm, existing, replication, settings)
+		err = create(ctx, adm, replication, settings)
 		if !isRejectedConfig(err) {
 			return err
 		}
 		// Services word their refusals differently, so only another attempt shows which setting they mean.
-		err = t.createMissing(ctx, adm, existing, replication, map[string]*string{})
+		err = create(ctx, adm, replication, map[string]*string{})
 		if err == nil {
 			warning = fmt.Sprintf("the cluster refuses %s, so the new topics of queue %s have its default: check with the provider that this is at least %s", ConfigMinISR, t.Topic, *settings[ConfigMinISR])
 		}
@@ -104,7 +113,7 @@ func (t Set) createMissing(ctx context.Context, adm *cluster.Admin, existing kad
 	if err := create(1, compacted...); err != nil {
 		return err
 	}
-	return t.awaitLeaders(ctx, adm)
+	return awaitLeaders(ctx, adm, t.Owned()...)
 }
 
 // partitions returns the partition count of new job and retry topics, or -1 for the broker's default.
@@ -115,7 +124,7 @@ func (t Set) partitions(existing kadm.TopicDetails) int32 {
 	for _, name := range t.JobTopics(existing) {
 		largest = max(largest, len(existing[name].Partitions))
 	}
-	if t.OwnsJobTopic() {
+	if t.OwnsJobTopic() && existing.Has(t.Topic) {
 		return int32(cmp.Or(largest, t.Partitions, -1))
 	}
 	return int32(cmp.Or(t.Partitions, largest, -1))
@@ -127,9 +136,9 @@ func isRejectedConfig(err error) bool {
 
 // awaitLeaders waits until the topics are usable: a broker lists a new topic before it
 // accepts records for it.
-func (t Set) awaitLeaders(ctx context.Context, adm *cluster.Admin) error {
+func awaitLeaders(ctx context.Context, adm *cluster.Admin, names ...string) error {
 	for {
-		ends, err := adm.ListEndOffsets(ctx, t.Owned()...)
+		ends, err := adm.ListEndOffsets(ctx, names...)
 		ends.Each(func(end kadm.ListedOffset) { err = cmp.Or(err, end.Err) })
 		err = cluster.Wrap("wait for the topics that were created", err)
 		if err == nil || setuperr.Is(err) || !wait.Sleep(ctx, cluster.MetadataMinAge/4) {

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 )
 
@@ -26,8 +27,9 @@ type Info struct {
 	// Warnings describe weak replication and missing job topics.
 	Warnings []string
 	// Refused is the warning of Set.Create, or "".
-	Refused  string
-	Problems []Problem
+	Refused    string
+	Problems   []Problem
+	Shortfalls []brokerops.Shortfall
 }
 
 // Names of topic configs.
@@ -75,6 +77,7 @@ func (t Set) Ensure(ctx context.Context, adm *cluster.Admin, consumer bool) (Inf
 	settings, err := t.checkConfigs(ctx, adm, info)
 	info.Warnings = append(t.replicationWarnings(existing, settings), t.MissingWarnings(existing)...)
 	info.Problems = t.CheckSettings(State{existing, settings})
+	info.Shortfalls = t.Shortfalls(existing)
 	return info, err
 }
 
@@ -155,7 +158,7 @@ func (t Set) describeConfigs(ctx context.Context, adm *cluster.Admin, names ...s
 	all := map[string]map[string]string{}
 	for _, topic := range resp.Resources {
 		name, err := topic.ResourceName, kerr.ErrorForCode(topic.ErrorCode)
-		isHidden := t.onlyReads(name) && errors.Is(err, kerr.TopicAuthorizationFailed)
+		isHidden := t.OnlyReads(name) && errors.Is(err, kerr.TopicAuthorizationFailed)
 		if err != nil && !isHidden && !errors.Is(err, kerr.UnknownTopicOrPartition) {
 			return nil, cluster.WrapNeeding("DESCRIBE_CONFIGS", "describe the configs of topic "+name, err)
 		}

@@ -28,8 +28,10 @@ func Periodic() Search { return Search{Tiers: true, MatchAge: time.Second, TierA
 // error and does not look like a missing topic.
 func (t Set) Existing(ctx context.Context, adm *cluster.Admin, search Search) (kadm.TopicDetails, error) {
 	names := t.Owned()
-	if !t.OwnsJobTopic() {
-		names = append(names, t.Named()...)
+	for _, name := range t.Named() {
+		if t.OnlyReads(name) {
+			names = append(names, name)
+		}
 	}
 	return t.Find(ctx, adm, names, search)
 }

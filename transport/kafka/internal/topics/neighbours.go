@@ -69,7 +69,8 @@ func (t Set) ProducerAbove(existing kadm.TopicDetails) string {
 	}
 	first, _, _ := strings.Cut(t.Prefix(), ".")
 	for _, name := range append(t.JobTopics(existing), t.Named()...) {
-		if name == first || strings.HasPrefix(name, first+".") {
+		isAbove := name == first || strings.HasPrefix(name, first+".")
+		if isAbove && !t.isFormerInbox(name) {
 			return "topic " + name
 		}
 	}

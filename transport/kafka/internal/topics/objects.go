@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/base/units"
 	"github.com/goconsumer/consumer/transport"
 )
@@ -34,8 +33,8 @@ func (t Set) objects(jobTopics []string) []transport.Object {
 		add(t.Topic, "jobs, read by group "+t.Group, t.Partitions, t.jobTopicSettings())
 	} else {
 		due = "published jobs, and " + due
-		objects = t.readOnlyObjects(jobTopics)
 	}
+	objects = append(objects, t.readOnlyObjects(jobTopics)...)
 	add(t.Due(), due, t.Partitions, unlimited())
 	for _, step := range t.Ladder.Steps() {
 		add(t.Tier(step), "delayed jobs and retries that wait "+units.FormatDuration(step), t.Partitions, unlimited())
@@ -48,39 +47,52 @@ func (t Set) objects(jobTopics []string) []transport.Object {
 
 func (t Set) readOnlyObjects(jobTopics []string) (objects []transport.Object) {
 	purpose := "read by group " + t.Group + ", never created or written"
-	if len(jobTopics) == 0 {
-		return []transport.Object{{Kind: "topic pattern", Name: t.expression(), Purpose: purpose}}
+	for _, name := range jobTopics {
+		if t.OnlyReads(name) && !t.Subscribes(name) && !t.isFormerInbox(name) {
+			objects = append(objects, transport.Object{Kind: "topic", Name: name, Purpose: purpose})
+		}
 	}
-	return slicex.Map(jobTopics, func(name string) transport.Object {
-		return transport.Object{Kind: "topic", Name: name, Purpose: purpose}
-	})
+	if t.Pattern != nil && len(objects) == 0 {
+		objects = append(objects, transport.Object{Kind: "topic pattern", Name: t.expression(), Purpose: purpose})
+	}
+	for _, e := range t.Subscribed {
+		object := e.Object()
+		object.Purpose = "events, read by group " + t.Group
+		objects = append(objects, object)
+	}
+	return objects
 }
 
 // Diff returns Objects with their states. A pattern is replaced by its matches.
 func (t Set) Diff(state State) []transport.Object {
+	if t.Pattern != nil {
+		return t.withStates(t.objects(t.JobTopics(state.Details)), state)
+	}
+	return t.withStates(t.Objects(), state)
+}
+
+func (t Set) withStates(objects []transport.Object, state State) []transport.Object {
 	differences := map[string][]string{}
 	for _, p := range t.CheckSettings(state) {
 		if p.Severity == transport.SeverityDataLoss || p.Severity == transport.SeverityError {
 			differences[p.Topic] = append(differences[p.Topic], strings.TrimPrefix(p.Message, "topic "+p.Topic+" "))
 		}
 	}
-	objects := t.Objects()
-	if t.Pattern != nil {
-		objects = t.objects(t.JobTopics(state.Details))
-	}
 	for i := range objects {
 		o := &objects[i]
 		partitions, details := state.Details[o.Name].Partitions, differences[o.Name]
 		owned := slices.Contains(t.Owned(), o.Name)
-		if owned && o.Name == t.Topic && t.Partitions > 0 && len(partitions) != t.Partitions {
-			details = append(details, fmt.Sprintf("has %d partitions, not %d", len(partitions), t.Partitions))
+		for _, sized := range t.Sized() {
+			if sized.Name == o.Name && len(partitions) != sized.Partitions {
+				details = append(details, fmt.Sprintf("has %d partitions, not %d", len(partitions), sized.Partitions))
+			}
 		}
 		n := partitions.NumReplicas()
 		if owned && n < t.Replication {
 			details = append(details, fmt.Sprintf("has %d replicas, not %d", n, t.Replication))
 		}
 		switch {
-		case !state.Details.Has(o.Name) && !owned:
+		case !state.Details.Has(o.Name) && !owned && !t.creates(o.Name):
 			o.State = transport.ObjectMissing
 			o.Detail = "workers wait for its producer to create it"
 		case !state.Details.Has(o.Name):

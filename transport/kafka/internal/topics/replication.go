@@ -35,7 +35,7 @@ func (t Set) replicationWarnings(existing kadm.TopicDetails, settings map[string
 	var warnings []string
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		detail := existing[name]
-		if detail.Err != nil || len(detail.Partitions) == 0 || t.Declare == DeclareNone || t.onlyReads(name) {
+		if detail.Err != nil || len(detail.Partitions) == 0 || t.Declare == DeclareNone || t.OnlyReads(name) {
 			continue
 		}
 		replicas := detail.Partitions.NumReplicas()

@@ -31,8 +31,10 @@ type Set struct {
 	Topic   string         // the queue: it names the group's own topics, and is the default job topic
 	Topics  []string       // the job topics, instead of Topic
 	Pattern *regexp.Regexp // matches the job topics, instead of Topic; see CompilePattern
-	Foreign bool           // the job topics hold other programs' messages
-	Group   string
+	Foreign bool           // the job topics hold other programs' messages; see IsForeign
+	// Subscribed are further job topics, which the process never writes.
+	Subscribed []Event
+	Group      string
 	// OwnPrefix is the optional own_prefix; see Prefix.
 	OwnPrefix string
 	Ladder    tier.Ladder
