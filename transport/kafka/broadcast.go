@@ -24,8 +24,7 @@ func (d *Driver) ShareSource(a, b core.Binding) bool {
 func (d *Driver) HasSharedEntry(b core.Binding) bool {
 	o, _ := d.optionsOf(b) // The users of the binding report an error.
 	readsQueue := len(o.Topics) == 0 && o.TopicPattern == ""
-	isForeign := b.Content == core.ContentForeign && len(b.Topics) == 0
-	return readsQueue && (isForeign || slices.ContainsFunc(b.Topics, func(topic core.Binding) bool { return topic.Queue == b.Queue }))
+	return readsQueue && b.Content == core.ContentForeign && len(b.Topics) == 0 // A subscriber never writes to its topics.
 }
 
 // StartsAtEnd lets a producer wait for the first host of a subscriber. It is not for applications.
