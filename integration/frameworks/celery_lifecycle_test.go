@@ -20,7 +20,7 @@ func TestACeleryNodeHasTheSignalsEventsAndInspectionsOfCelerysWorker(t *testing.
 		"ready first":         "true",
 		"exit code":           "0",
 	}
-	// docs/reference/frameworks.md lists these.
+	// docs/reference/celery.md lists these.
 	differences := observations{"stats pool.writes": `"N/A"`, "stats prefetch_count": "1"}
 	for name, python := range map[string]django{"Oldest": oldestCelery, "Newest": backport} {
 		t.Run(name, func(t *testing.T) {

@@ -306,7 +306,7 @@ func TestLaravelJobsOfAConfigFileAreMovedOnRequest(t *testing.T) {
 		t.Fatalf("the host has read the keys without a prefix: %q", early)
 	}
 
-	// This is the step of docs/reference/frameworks.md.
+	// This is the step of docs/reference/laravel.md.
 	shop.write("old.yaml", `processes: {old: {queue: default, redis: {prefix: dq}, dead_letter: {prefix: "job:dead:"}}}`)
 	shop.run("php artisan consumer move --config=old.yaml --from=old --to=default --dead")
 	shop.expect("old", slices.Repeat([]string{shop.report("Shop")}, 5)...)
