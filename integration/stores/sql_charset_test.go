@@ -28,7 +28,7 @@ func testLatin1Conversion(t *testing.T, server *testsql.Server) {
 	if slices.Equal(stored(), want) {
 		t.Fatal("the rows are not doubly encoded")
 	}
-	manual, err := os.ReadFile("../../docs/upgrading-older.md")
+	manual, err := os.ReadFile("../../docs/upgrading.md")
 	testenv.Must(t, err)
 	_, script, _ := strings.Cut(string(manual), "```sql\n-- "+string(db.Dialect)+"\n")
 	script, _, _ = strings.Cut(script, ";\n```")

@@ -150,7 +150,7 @@ func TestMigrateFinishesWhatTheKeysReleaseLeftHalfDone(t *testing.T) {
 	runsJobs(current)
 }
 
-// The estimate in docs/upgrading-older.md is the time that this test logs.
+// The estimate in docs/upgrading.md is the time that this test logs.
 func TestMigrateShowsItsProgress(t *testing.T) {
 	old, current, db := deployOnPostgres(t)
 	const batch = 5000
