@@ -8,4 +8,7 @@
 //
 // They share the store, its health, and the background tasks. The rules that change a record are in package jobrecord.
 // docs/internals/tracking.md describes the whole.
+//
+// Only PostgreSQL stores a first run without a read. The entries on Redis are binary, so a script would have to decode
+// each one on the server's single thread.
 package track

@@ -13,4 +13,10 @@
 // The lock order is member.commitMu, Source.mu, then the lock of Source.delayed. Two kinds of
 // outside calls are made under Source.mu: settlement callbacks, which only record their
 // result, and ResumeFetchPartitions, whose lock the client never holds during a callback.
+//
+// The source matches a topic pattern itself. Under protocol next, the broker would evaluate the
+// client's regular expression, without the driver's exclusions.
+//
+// The client's hooks do not show a heartbeat's error code, so any answer renews a session. A
+// former coordinator that is cut off together with a host can therefore delay the lapse.
 package group
