@@ -50,31 +50,36 @@ func TestConcurrentPublishesShareTransactionsAndFailApart(t *testing.T) {
 	each(t, func(t *testing.T, l lab) {
 		l.DB.Exec(`ALTER TABLE consumer_jobs ADD CHECK (position('"refused"'::bytea IN body) = 0)`)
 		client := l.client()
-		ids, errs := make([]string, 256), make([]error, 256)
-		const refused = 100
-		var callers sync.WaitGroup
-		for i := range ids {
-			ids[i] = fmt.Sprint("job-", i)
-			if i == refused {
-				ids[i] = "refused"
-			}
-			callers.Go(func() {
-				_, errs[i] = client.Publish(t.Context(), "play", "play.job", []byte(`{}`), consumer.ID(ids[i]))
-			})
-		}
-		callers.Wait()
-		if errs[refused] == nil || !l.DB.IsEmpty("consumer_tracking_records WHERE id = 'refused'") {
-			t.Errorf("the refused job has a record, or no error: %v", errs[refused])
-		}
-		testenv.Must(t, errors.Join(slices.Delete(errs, refused, refused+1)...))
-		e2e.SameIDs(t, "jobs", l.Lab.Contents("play").Ready, slices.Delete(ids, refused, refused+1))
-		if l.DB.IsEmpty("(SELECT FROM consumer_tracking_records HAVING count(*) = 255) complete") {
-			t.Error("some jobs have no record")
-		}
-		if l.DB.IsEmpty("(SELECT FROM consumer_jobs GROUP BY xmin::text HAVING count(*) > 1) shared") {
-			t.Error("each job has a transaction of its own")
-		}
+		var stored []string
+		// Callers go alone after 100 ms, so a burst that meets a slow server shares nothing.
+		e2e.Eventually(t, 3*limit, "two jobs share a transaction", func() bool {
+			stored = append(stored, publishBesideARefusedJob(t, client, len(stored))...)
+			return t.Failed() || !l.DB.IsEmpty("(SELECT FROM consumer_jobs GROUP BY xmin::text HAVING count(*) > 1) shared")
+		})
+		e2e.SameIDs(t, "jobs", l.Lab.Contents("play").Ready, stored)
+		// A record that has waited for a lock is written apart, and a publish waits only briefly for that.
+		records := func() []string { return l.DB.Column("SELECT id FROM consumer_tracking_records") }
+		e2e.Eventually(t, limit, "each job has a record", func() bool { return len(records()) >= len(stored) })
+		e2e.SameIDs(t, "records", records(), stored)
 	})
+}
+
+// publishBesideARefusedJob publishes 255 jobs at once, with ids from a number on, and one with the id refused, which must fail.
+func publishBesideARefusedJob(t *testing.T, client *consumer.Client, first int) (stored []string) {
+	for i := range 255 {
+		stored = append(stored, fmt.Sprint("job-", first+i))
+	}
+	var callers sync.WaitGroup
+	for _, id := range slices.Insert(slices.Clone(stored), 100, "refused") {
+		callers.Go(func() {
+			_, err := client.Publish(t.Context(), "play", "play.job", []byte(`{}`), consumer.ID(id))
+			if (err != nil) != (id == "refused") {
+				t.Errorf("the publish of %s gives %v", id, err)
+			}
+		})
+	}
+	callers.Wait()
+	return stored
 }
 
 func TestAFaultOfTheRecordsDoesNotFailAPublish(t *testing.T) {
