@@ -72,7 +72,7 @@ func (o *opener) openDriver(driver core.Driver, role host.Role) (*wiring.Service
 	names = consumedQueues(cfg, slices.AppendSeq(names, maps.Keys(o.topics)))
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
-		queue, err := followTopics(o.queues[name], name, cfg, driver)
+		queue, err := followTopics(o.queues[name], name, cfg)
 		process := newProcess(queue, name, driver, o.logger)
 		if err := cmp.Or(err, validateQueue(queue, process), cfg.Subscribe(process)); err != nil {
 			return nil, core.Setupf("queue %s: %s", name, err)

@@ -126,7 +126,7 @@ func buildJob(r Request, publishers *host.Publishers, process *config.Process) (
 		return core.Outgoing{Job: job}, err
 	}
 	d := &draft{Outgoing: core.Outgoing{Job: job}, isOrdered: process.Topic != nil || process.Ordering != core.OrderingNone}
-	d.hasState = publishers.Config().State != nil || (process.Topic != nil && process.Topic.IsAtBroker) // Its subscribers have their own stores.
+	d.hasState = publishers.Config().State != nil || (process.Topic != nil && !process.Topic.SendsCopies()) // Its subscribers have their own stores.
 	d.hasIdempotencyTTL = process.IdempotencyTTL != 0
 	for _, apply := range r.Options {
 		if err := apply(d); err != nil {

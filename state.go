@@ -172,7 +172,7 @@ func checkSchedules(cfg *config.Config, anyQueue bool) error {
 			return core.Setupf("schedule %q: %s", entry.Name, err)
 		case slices.ContainsFunc(cfg.Schedules[:i], func(other schedule.Schedule) bool { return other.Name == entry.Name }):
 			return core.Setupf("schedule %q is defined twice", entry.Name)
-		case !anyQueue && cfg.Process(entry.Process) == nil:
+		case !anyQueue && cfg.Destination(entry.Process) == nil:
 			return core.Setupf("schedule %q: no process is named %q: %s", entry.Name, entry.Process, host.KnownProcesses(cfg))
 		case cfg.State == nil:
 			return core.Setupf("schedule %q needs a state store: %s", entry.Name, stateHint)

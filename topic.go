@@ -68,23 +68,23 @@ func newTopic(name string, t TopicConfig, driver core.Driver) (*config.Process, 
 	if format.Name == eventformat.CloudEvents {
 		format.Source = cmp.Or(format.Source, "/"+url.PathEscape(name))
 	}
-	isAtBroker := !t.Copies && (hasTopics || (isTest && len(t.Queues) == 0))
+	settings := config.Topic{Processes: t.Queues, IsAtBroker: hasTopics || (isTest && len(t.Queues) == 0), PrefersCopies: t.Copies, Format: format}
 	switch {
 	case name == "" || slices.Contains(t.Queues, ""):
 		return nil, errors.New("a name is empty")
 	case len(slices.Compact(slices.Sorted(slices.Values(t.Queues)))) < len(t.Queues):
 		return nil, errors.New("one of its Queues is listed twice")
-	case !isAtBroker && len(t.Queues) == 0:
+	case settings.SendsCopies() && len(t.Queues) == 0:
 		return nil, errors.New("it would reach nobody: list its Queues, unless RabbitMQ or Kafka copies its events")
 	}
-	topic := config.NewTopic(name, driverTransport, cmp.Or(t.Name, name), config.Topic{Processes: t.Queues, IsAtBroker: isAtBroker, Format: format})
+	topic := config.NewTopic(name, driverTransport, cmp.Or(t.Name, name), settings)
 	topic.Options = t.DriverOptions
 	return topic, format.Validate()
 }
 
 // followTopics returns the settings of a queue with the decoder for the format of its topics, unless it has its own.
-func followTopics(q QueueConfig, name string, cfg *config.Config, driver core.Driver) (QueueConfig, error) {
-	if _, hasTopics := driver.(brokerops.Broadcaster); !hasTopics || q.Decoder != nil {
+func followTopics(q QueueConfig, name string, cfg *config.Config) (QueueConfig, error) {
+	if q.Decoder != nil {
 		return q, nil
 	}
 	format, err := cfg.EventFormat(name)

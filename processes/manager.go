@@ -128,7 +128,7 @@ func (m *Manager) newProcesses(setup Setup) ([]*process, error) {
 
 // Run starts all processes and blocks until they have stopped. Cancelling ctx starts a
 // graceful shutdown: fetching stops, and running jobs have shutdown_timeout to finish. Run
-// also returns after Abort, and when no process is running unless one was stopped by Stop. Its
+// also returns after Abort, and when all its processes have ended, unless one was stopped by Stop. Its
 // error is nil or a *supervision.StopError. It installs no signal handlers.
 func (m *Manager) Run(ctx context.Context) error {
 	running, stop := context.WithCancel(ctx)
@@ -202,7 +202,8 @@ func (m *Manager) awaitEnd(running context.Context) (requested bool) {
 		m.mu.Lock()
 		requested = running.Err() != nil
 		manualStop := slices.ContainsFunc(m.slots, func(s *slot) bool { return s.manualStop })
-		m.closed = m.live == 0 && (requested || !manualStop)
+		hasEnded := len(m.slots) > 0 && !manualStop // A host that only publishes has no process.
+		m.closed = m.live == 0 && (requested || hasEnded)
 		closed := m.closed
 		m.mu.Unlock()
 		if closed {

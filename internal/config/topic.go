@@ -16,11 +16,16 @@ import (
 type Topic struct {
 	// Processes are the subscribers that this config has.
 	Processes []string
-	// IsAtBroker means that the broker copies each event. Otherwise the publisher sends a copy to each of the Processes.
+	// IsAtBroker means that the broker has the topic, as an exchange or a Kafka topic, and that the Processes read it.
 	IsAtBroker bool
+	// PrefersCopies makes publishers pass by the broker's topic. The Processes still read it, for the publishers with an older config.
+	PrefersCopies bool
 	// Format applies to the messages of the broker's topic. A copy is always an envelope.
 	Format eventformat.Format
 }
+
+// SendsCopies reports whether a publisher sends a copy of each event to each of the Processes.
+func (t *Topic) SendsCopies() bool { return t.PrefersCopies || !t.IsAtBroker }
 
 // NewTopic returns an entry for Config.Topics. Its Queue is the topic's name at the broker.
 func NewTopic(name, transport, nameAtBroker string, topic Topic) *Process {
@@ -58,15 +63,13 @@ func (c *Config) ShareTopic(a, b string) bool {
 	return slices.ContainsFunc(c.TopicsOf(a), func(t *Process) bool { return slices.Contains(t.Topic.Processes, b) })
 }
 
-// EventFormat returns the format of the topics of a process, whose broker has topics. It is zero for envelopes.
-//
-// A topic of copies counts too, so that a process still reads its backlog after its topic has changed its kind.
+// EventFormat returns the format of the topics that a process reads at its broker. It is zero for envelopes.
 func (c *Config) EventFormat(process string) (eventformat.Format, error) {
 	var first *Process
 	for _, topic := range c.TopicsOf(process) {
 		format := topic.Topic.Format
 		switch {
-		case !topic.Topic.IsAtBroker && format.Decoder() == nil:
+		case !topic.Topic.IsAtBroker:
 			// Every process reads copies.
 		case first == nil:
 			first = topic

@@ -8,7 +8,6 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/eventformat"
-	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/schema"
 )
 
@@ -16,6 +15,7 @@ func topicsKey(opts Options) schema.Key {
 	keys := []schema.Key{
 		{Name: "transport", Type: schema.Name(), Doc: "RabbitMQ or Kafka transport whose broker copies each event, to any subscriber. Without it, and on PostgreSQL and Redis, the publisher sends a copy to each of the `processes`."},
 		{Name: "processes", List: schema.Name(), Doc: "The subscribers that this file defines."},
+		{Name: "copies", Type: schema.Bool(), Doc: "Send copies on RabbitMQ and Kafka too. An event can then have a delay, a priority and a unique or debounce key, but reaches only the `processes`."},
 		{Name: "name", Type: schema.NonEmpty(), Doc: "Name of the exchange or Kafka topic. The default is the name of the topic."},
 		{Name: "format", Type: schema.Enum("job", "cloudevents", formatRaw), Default: "job", Doc: "Format of the messages in the exchange or Kafka topic. The `processes` read it without a setting of their own."},
 		{Name: "cloudevents", Optional: true, Doc: "Options of format: cloudevents.", Keys: []schema.Key{
@@ -43,6 +43,7 @@ func (l *loader) loadTopics() {
 func (l *loader) loadTopic(s section) *Process {
 	l.computedDefaults[s.at("name").path] = s.name
 	p := NewTopic(s.name, get[string](s, "transport"), get[string](s, "name"), Topic{Processes: getStrings(s, "processes"), Format: eventFormatOf(s)})
+	p.Topic.PrefersCopies = get[bool](s, "copies")
 	p.section = s
 	processes := l.root.at("processes")
 	if processes.has(s.name) {
@@ -56,8 +57,8 @@ func (l *loader) loadTopic(s section) *Process {
 		}
 	}
 	isKnown := l.configureTopic(p)
-	if isKnown && !p.Topic.IsAtBroker && len(p.Topic.Processes) == 0 && len(s.own.invalid) == 0 {
-		s.errorf("", "would reach nobody: list its processes, or give it a RabbitMQ or Kafka transport")
+	if isKnown && p.Topic.SendsCopies() && len(p.Topic.Processes) == 0 && len(s.own.invalid) == 0 {
+		s.errorf("", "would reach nobody: list its processes, or let a RabbitMQ or Kafka transport copy its events")
 	}
 	return p
 }
@@ -132,13 +133,6 @@ func (l *loader) effectiveURL(address string) string {
 // followTopics makes the format of its topics the default of a process, and returns it.
 func (l *loader) followTopics(p *Process) eventformat.Format {
 	s := p.section
-	var t transport.Transport
-	if e := l.endpointNamed(get[string](s, "transport")); e != nil {
-		t, _ = l.opts.Transports.Find(l.effectiveURL(e.URL))
-	}
-	if t.ConfigureTopic == nil {
-		return eventformat.Format{}
-	}
 	format, err := l.config.EventFormat(p.Name)
 	if err != nil {
 		s.errorf("", "%s", err)
@@ -163,7 +157,7 @@ func (l *loader) subscribe(p *Process) {
 	}
 	for _, topic := range l.config.TopicsOf(p.Name) {
 		own, theirs := l.endpointNamed(p.Transport), l.endpointNamed(topic.Transport)
-		if topic.Topic.IsAtBroker && own != nil && brokerOf(own.URL) != brokerOf(theirs.URL) {
+		if topic.Topic.IsAtBroker && own != nil && (brokerOf(own.URL) != brokerOf(theirs.URL) || p.Family != topic.Family) {
 			p.section.errorf("transport", "is %s, so the process would get no event of topic %s, which is on %s: move one of them, or remove the topic's transport to send copies",
 				p.Transport, topic.Name, topic.Transport)
 		}

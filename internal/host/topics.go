@@ -35,7 +35,7 @@ func (p *Publishers) CheckDestination(to *config.Process) error {
 
 // CopiesOf returns the processes to which a publisher sends an event of a topic. It returns none for any other destination.
 func (p *Publishers) CopiesOf(to *config.Process) ([]*config.Process, error) {
-	if to.Topic == nil || to.Topic.IsAtBroker {
+	if to.Topic == nil || !to.Topic.SendsCopies() {
 		return nil, nil
 	}
 	subscribers := make([]*config.Process, len(to.Topic.Processes))
@@ -57,12 +57,12 @@ func (p *Publishers) checkEvent(topic *config.Process, out core.Outgoing) error 
 			return fmt.Errorf("subscriber %s: %w", subscriber.Name, err)
 		}
 	}
-	if !topic.Topic.IsAtBroker {
+	if topic.Topic.SendsCopies() {
 		return err
 	}
 	if option := optionOfQueue(out); option != "" {
 		return Errorf(ErrInvalid, "topic %s is at the broker, which copies an event at once and has no queue for %s: "+
-			"list all its subscribers and remove its transport, which is TopicConfig.Copies in Go, or give the option to a job that then publishes the event", topic.Name, option)
+			"list all its subscribers and set copies: true, which is TopicConfig.Copies in Go, or give the option to a job that then publishes the event", topic.Name, option)
 	}
 	if err := topic.Topic.Format.Check(out.Job); err != nil {
 		return Errorf(ErrInvalid, "topic %s: %w", topic.Name, err)
@@ -93,7 +93,7 @@ func (p *Publishers) newTopicPublisher(ctx context.Context, topic *config.Proces
 	}
 	driver, err := p.connections.CurrentDriver(topic.Transport)
 	_, isTest := driver.(testdriver.TxRecorder) // A test records an event once, as an envelope.
-	if !topic.Topic.IsAtBroker && !isTest {
+	if topic.Topic.SendsCopies() && !isTest {
 		copier := &copier{publishers: p, topic: topic}
 		return copier, p.PublisherThrough(topic, copier, []core.Extension{{Publish: copier.intercept}}), nil
 	}
@@ -139,7 +139,7 @@ func (q *Queues) checkApart(cfg *config.Config, topic *config.Process) error {
 	known := slicex.Filter(topic.Topic.Processes, func(name string) bool { return cfg.Process(name) != nil })
 	for i, name := range known {
 		b := cfg.Process(name)
-		if !topic.Topic.IsAtBroker && b.Decoder == nil && q.namesSharedEntry(b) {
+		if topic.Topic.SendsCopies() && b.Decoder == nil && q.namesSharedEntry(b) {
 			return core.Setupf("process %s gets copies from topic %s, which would pass through its exchange or topic to others: "+
 				"give it a queue of its own, without amqp.exchange", name, topic.Name)
 		}
@@ -148,7 +148,8 @@ func (q *Queues) checkApart(cfg *config.Config, topic *config.Process) error {
 			first, second := q.Address(a), q.Address(b)
 			isOnOneServer := first.Kind == second.Kind && q.Locate(a).Server == q.Locate(b).Server
 			sharesGroup := topic.Topic.IsAtBroker && first.Group != "" && first.Group == second.Group
-			sharesQueue := first.Queue == second.Queue && (first.Group == "" || !topic.Topic.IsAtBroker)
+			bothReadTopic := topic.Topic.IsAtBroker && first.Group != "" && first.Queue == topic.Queue
+			sharesQueue := first.Queue == second.Queue && !bothReadTopic
 			if isOnOneServer && (sharesGroup || sharesQueue) {
 				return core.Setupf("processes %s and %s subscribe to topic %s, but share a queue or a Kafka group: give each its own", earlier, name, topic.Name)
 			}

@@ -24,7 +24,7 @@ func (f *Feature) describeTopic(t *config.Process) eventTopic {
 
 // addTopics expects the newest manifest first. A topic gets the subscribers of all workers, because each may list only its own.
 //
-// It leaves out a topic at a broker, whose driver options may choose the partitions. Its subscribers are still bound to it.
+// It leaves out a topic whose events the broker copies, because its driver options may choose the partitions. Its subscribers are still bound to it.
 func (v *View) addTopics(f *Feature, stored []state.Report[manifest]) {
 	all := &config.Config{}
 	for _, report := range stored {
@@ -42,7 +42,7 @@ func (v *View) addTopics(f *Feature, stored []state.Report[manifest]) {
 	}
 	for _, t := range all.Topics {
 		_, hasURL := host.FindEndpoint(f.Config(), t.Transport)
-		if hasURL && !t.Topic.IsAtBroker && v.Config.Process(t.Name) == nil {
+		if hasURL && t.Topic.SendsCopies() && v.Config.Process(t.Name) == nil {
 			v.Config.Topics = append(v.Config.Topics, t)
 		}
 	}

@@ -67,7 +67,7 @@ func originOf(settings *host.Settings) origin {
 	cfg := settings.Config()
 	o := origin{format: cfg.NotifyFormat, deployment: cfg.NotifyFormat.Name, machine: settings.Machine()}
 	if o.deployment == "" && len(cfg.Processes) > 0 {
-		o.deployment = cfg.Processes[0].Queue
+		o.deployment = cfg.Destinations()[0].Queue
 	}
 	return o
 }
