@@ -26,6 +26,7 @@ import (
 var sameSettings = map[string]QueueConfig{
 	"":                       {},
 	"types: [a.*]":           {Types: []string{"a.*"}},
+	"ignore_types: [a.*]":    {IgnoreTypes: []string{"a.*"}},
 	"replicas: 2":            {Replicas: 2},
 	"concurrency: 2":         {Concurrency: 2},
 	"priority: levels":       {Priorities: true},
@@ -79,7 +80,8 @@ var sameSettings = map[string]QueueConfig{
 // sectionStructs are the sections whose keys are the fields of a struct, apart from case and underscores.
 var sectionStructs = map[string]any{
 	"processes.redis": redis.Options{}, "processes.amqp": amqp.Options{}, "processes.kafka": kafka.Options{}, "processes.postgres": postgres.Options{},
-	"processes.retry_types": RetryPolicy{}, "tracking": tracking.Options{}, "schedules": Schedule{}, "workflows": Workflow{},
+	"processes.retry_types": RetryPolicy{}, "tracking": tracking.Options{}, "schedules": Schedule{},
+	"topics": TopicConfig{}, "topics.amqp": amqp.Options{}, "topics.kafka": kafka.Options{}, "workflows": Workflow{},
 }
 
 // otherKeys has the Go form of each remaining key or section, or the reason why it has none.
@@ -109,6 +111,10 @@ var otherKeys = map[string]any{
 	"processes.dead_letter.database":    WithSQLDeadLetters,
 	"processes.own_prefix":              []any{amqp.Options{}.OwnPrefix, kafka.Options{}.OwnPrefix},
 	"processes.delay_tiers":             []any{amqp.Options{}.DelayTiers, kafka.Options{}.DelayTiers},
+	"topics.transport":                  NewClient,
+	"topics.processes":                  TopicConfig{}.Queues,
+	"topics.cloudevents":                []any{TopicConfig{}.Source, TopicConfig{}.Structured},
+	"topics.raw":                        []any{TopicConfig{}.TypeHeader, TopicConfig{}.IDHeader},
 	"tracking.store":                    WithTracking,
 	"tracking.transport":                redis.NewTrackingStore,
 	"tracking.prefix":                   redis.NewTrackingStore,

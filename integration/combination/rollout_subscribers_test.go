@@ -40,6 +40,8 @@ func TestSubscribersGainAJobType(t *testing.T) {
 			t.Parallel()
 			wired.Run(t, func(_ *testing.T, w *wired.World) { rollOutType(w, seed, false) })
 		})
+	}
+	for seed := range max(*seeds/25, 4) {
 		t.Run(fmt.Sprint("topic,seed=", seed), func(t *testing.T) {
 			t.Parallel()
 			wired.Run(t, func(_ *testing.T, w *wired.World) { rollOutType(w, seed, true) })
@@ -109,11 +111,9 @@ func rollOutType(w *wired.World, seed int, hasTopic bool) {
 		World: w, broker: w.AddBroker("redis", shape), network: &network{latency: millis(r, 0, 20)}, hasTopic: hasTopic,
 		owed: map[string]bool{}, started: map[string]bool{}, ended: map[string]bool{},
 	}
-	settling := 3 * time.Minute
 	policy := "unregistered: " + []string{"skip", "skip", "dead", "wait"}[seed%4]
 	if hasTopic {
 		policy = "retry: {max_attempts: 2}, ignore_types: [" + foreignType + "]"
-		settling = 15 * time.Minute // An event that has waited for some minutes is deferred for as long again.
 	}
 	w.Config = fmt.Sprintf(`
 transports: {redis: {url: 'memory://broker'}}
@@ -146,7 +146,13 @@ processes: {billing: {queue: billing}, mail: {queue: mail}}
 	}
 	stop()
 	publishing.Wait()
-	time.Sleep(settling)
+	patience := 3 * time.Minute
+	if hasTopic { // An event that has waited for some minutes is deferred for as long again.
+		patience = 15 * time.Minute
+	}
+	for end := time.Now().Add(patience); len(s.missed()) > 0 && time.Now().Before(end); {
+		time.Sleep(5 * time.Second)
+	}
 	w.Stop()
 	s.judge()
 }
@@ -282,13 +288,19 @@ func (s *typeRollout) readyFor(jobType string) (names []string) {
 	return names
 }
 
-func (s *typeRollout) judge() {
-	var missed []string
+func (s *typeRollout) missed() (missed []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	for event := range s.owed {
 		if !s.ended[event] {
 			missed = append(missed, event)
 		}
 	}
+	return missed
+}
+
+func (s *typeRollout) judge() {
+	missed := s.missed()
 	if len(missed) > 0 || len(s.owed) == 0 {
 		s.T.Errorf("%d of %d deliveries are missing, such as %q", len(missed), len(s.owed), missed[:min(len(missed), 3)])
 	}

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -67,13 +68,11 @@ func (c *Config) ShareTopic(a, b string) bool {
 func (c *Config) EventFormat(process string) (eventformat.Format, error) {
 	var first *Process
 	for _, topic := range c.TopicsOf(process) {
-		format := topic.Topic.Format
-		switch {
-		case !topic.Topic.IsAtBroker:
-			// Every process reads copies.
-		case first == nil:
-			first = topic
-		case !readAlike(first.Topic.Format, format):
+		if !topic.Topic.IsAtBroker { // Every process reads copies.
+			continue
+		}
+		first = cmp.Or(first, topic)
+		if !readAlike(first.Topic.Format, topic.Topic.Format) {
 			return eventformat.Format{}, fmt.Errorf("subscribes to topics %s and %s, whose formats differ: give each a subscriber of its own", first.Name, topic.Name)
 		}
 	}

@@ -36,11 +36,12 @@ func topicsKey(opts Options) schema.Key {
 // loadTopics comes before the processes, whose settings follow from their topics.
 func (l *loader) loadTopics() {
 	for _, s := range l.root.at("topics").children() {
-		l.config.Topics = append(l.config.Topics, l.loadTopic(s))
+		l.config.Topics = append(l.config.Topics, loadTopic(s))
 	}
 }
 
-func (l *loader) loadTopic(s section) *Process {
+func loadTopic(s section) *Process {
+	l := s.loader
 	l.computedDefaults[s.at("name").path] = s.name
 	p := NewTopic(s.name, get[string](s, "transport"), get[string](s, "name"), Topic{Processes: getStrings(s, "processes"), Format: eventFormatOf(s)})
 	p.Topic.PrefersCopies = get[bool](s, "copies")
@@ -56,7 +57,7 @@ func (l *loader) loadTopic(s section) *Process {
 			s.errorf("processes", "names an unknown process %q; %s", name, processes.hintFor(name))
 		}
 	}
-	isKnown := l.configureTopic(p)
+	isKnown := p.configureTopic()
 	if isKnown && p.Topic.SendsCopies() && len(p.Topic.Processes) == 0 && len(s.own.invalid) == 0 {
 		s.errorf("", "would reach nobody: list its processes, or let a RabbitMQ or Kafka transport copy its events")
 	}
@@ -85,8 +86,8 @@ func eventFormatOf(s section) eventformat.Format {
 }
 
 // configureTopic lets the topic's transport make its options. It returns false if the kind of the topic stays unknown.
-func (l *loader) configureTopic(p *Process) bool {
-	s := p.section
+func (p *Process) configureTopic() bool {
+	s, l := p.section, p.section.loader
 	if !s.has("transport") {
 		return true
 	}
@@ -95,7 +96,10 @@ func (l *loader) configureTopic(p *Process) bool {
 		return false
 	}
 	l.addProblem(p.Name, l.endpointErrors[e.Name]...)
-	view := settings{section: s, url: l.effectiveURL(e.URL)}
+	view := settings{section: s, url: e.URL}
+	if l.opts.Embedded {
+		view.url = l.opts.Transports.EmbeddedURL(e.URL)
+	}
 	t, linked := l.opts.Transports.Find(view.url)
 	if !linked {
 		l.ignoreUnknownKeys(s.own)
@@ -120,14 +124,6 @@ func (l *loader) configureTopic(p *Process) bool {
 	p.Topic.IsAtBroker = true
 	p.Options = t.ConfigureTopic(view)
 	return true
-}
-
-// effectiveURL returns the URL that a program uses in place of that of the file.
-func (l *loader) effectiveURL(address string) string {
-	if l.opts.Embedded {
-		return l.opts.Transports.EmbeddedURL(address)
-	}
-	return address
 }
 
 // followTopics makes the format of its topics the default of a process, and returns it.
