@@ -20,7 +20,9 @@ const (
 // Deaths counts the deaths of one cause within one minute.
 type Deaths struct {
 	Latest time.Time `json:"latest"`
-	Jobs   int64     `json:"jobs"`
+	// Since is when the deaths of the type began, which may be before DeathWindow. Earlier releases leave it out.
+	Since time.Time `json:"since,omitzero"`
+	Jobs  int64     `json:"jobs"`
 	// Cause is empty beyond maxCauses.
 	Cause string `json:"cause,omitempty"`
 	// ByReplays counts the deaths of replayed jobs by the number of their replays.
@@ -60,7 +62,7 @@ func (f *Failures) DeathsByCause() (causes []Deaths) {
 	minutes := map[string][]Deaths{}
 	for _, minute := range slices.SortedFunc(slices.Values(f.Deaths), func(a, b Deaths) int { return a.Latest.Compare(b.Latest) }) {
 		if minutes[minute.Cause] == nil {
-			causes = append(causes, Deaths{Latest: minute.Latest, Cause: minute.Cause})
+			causes = append(causes, Deaths{Cause: minute.Cause})
 		}
 		minutes[minute.Cause] = append(minutes[minute.Cause], minute)
 	}
@@ -71,7 +73,12 @@ func (f *Failures) DeathsByCause() (causes []Deaths) {
 }
 
 func (f *Failures) addDeath(failure Failure) {
+	since := failure.At
+	if len(f.Dead) > 0 && len(f.Deaths) > 0 && failure.At.Sub(f.Dead[0].At) < DeathWindow {
+		since = f.Deaths[len(f.Deaths)-1].Since
+	}
 	deaths := f.deathsOf(failure.Cause, failure.At)
+	deaths.Since = since
 	deaths.Latest = failure.At
 	deaths.Jobs++
 	if failure.replays > 0 {

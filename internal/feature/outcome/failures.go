@@ -148,27 +148,31 @@ func (f *Failures) eachFailure(visit func(*Failure)) {
 
 // adopt names the host of a stored record, and moves all times from its clock to the reader's.
 func (f *Failures) adopt(writer Host, by time.Duration) {
+	shift := func(optional time.Time) time.Time {
+		if optional.IsZero() {
+			return optional
+		}
+		return optional.Add(by)
+	}
 	for i := range f.Tallies {
 		f.Tallies[i].Host = writer
 		f.Tallies[i].Latest = f.Tallies[i].Latest.Add(by)
+		f.Tallies[i].ExpiredSince = shift(f.Tallies[i].ExpiredSince)
 	}
 	for i, stall := range f.Stalls {
 		f.Stalls[i] = Stall{Host: writer, JobID: stall.JobID, Since: stall.Since.Add(by), At: stall.At.Add(by)}
 	}
 	for i := range f.Deaths {
 		f.Deaths[i].Latest = f.Deaths[i].Latest.Add(by)
+		f.Deaths[i].Since = shift(f.Deaths[i].Since)
 	}
 	for i := range f.Streaks {
 		f.Streaks[i].Since = f.Streaks[i].Since.Add(by)
 	}
 	f.eachFailure(func(failure *Failure) {
 		failure.At = failure.At.Add(by)
-		if !failure.RetryAt.IsZero() {
-			failure.RetryAt = failure.RetryAt.Add(by)
-		}
-		if !failure.Since.IsZero() {
-			failure.Since = failure.Since.Add(by)
-		}
+		failure.RetryAt = shift(failure.RetryAt)
+		failure.Since = shift(failure.Since)
 	})
 }
 

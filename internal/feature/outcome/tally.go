@@ -1,6 +1,7 @@
 package outcome
 
 import (
+	"cmp"
 	"os"
 	"slices"
 	"time"
@@ -40,6 +41,8 @@ type Tally struct {
 	Retried   int64     `json:"retried,omitempty"`
 	Dead      int64     `json:"dead,omitempty"`
 	Expired   int64     `json:"expired,omitempty"`
+	// ExpiredSince is when the expiries began, which may be before RetryWindow. Earlier releases leave it out.
+	ExpiredSince time.Time `json:"expired_since,omitzero"`
 }
 
 func (t Tally) undone() int64 { return t.Retried + t.Dead + t.Expired }
@@ -76,8 +79,20 @@ func (r *reporter) addExpiry(jobType string) {
 	defer r.mu.Unlock()
 	record := r.recordOf(jobType)
 	record.undoneAt = time.Now()
-	record.tallyAt(record.undoneAt).Expired++
+	record.addExpiry(record.undoneAt)
 	r.noteChange()
+}
+
+func (f *Failures) addExpiry(at time.Time) {
+	latest := f.tallyAt(at)
+	// Where few jobs expire among many that succeed, each minute begins anew.
+	if latest.Expired == 0 && (f.Total().Succeeded == 0 || f.isOftenUndone()) {
+		for _, earlier := range f.Tallies {
+			latest.ExpiredSince = cmp.Or(latest.ExpiredSince, earlier.ExpiredSince)
+		}
+	}
+	latest.ExpiredSince = cmp.Or(latest.ExpiredSince, at)
+	latest.Expired++
 }
 
 // addSuccess has the report written only if that may end a problem. The caller holds mu.

@@ -65,11 +65,13 @@ func (record failureRecord) deathProblem(latest outcome.Failure) Problem {
 		Command: command("failures", "--process="+record.Process),
 		key:     key, deadJobs: record.DeadJobs(), cause: latest.Cause, sizes: deathSizes(record.Failures), isTotal: rates[key].hasTotalShare(),
 	}
+	for _, minute := range record.Deaths {
+		problem.Since = Earlier(problem.Since, cmp.Or(minute.Since, minute.Latest))
+	}
 	// The message names the cause that has begun last among those of many jobs, so that routine deaths cannot hide it.
 	share := "the latest"
 	causes := record.DeathsByCause()
 	for _, deaths := range causes {
-		problem.Since = Earlier(problem.Since, deaths.Latest)
 		if len(causes) > 1 && deaths.Jobs >= minFailures && deaths.Cause != "" {
 			share = fmt.Sprint(deaths.Jobs, " of them")
 			problem.cause = deaths.Cause

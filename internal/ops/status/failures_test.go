@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -291,5 +292,35 @@ func TestAnIncidentShowsAllItsProcesses(t *testing.T) {
 	}
 	if one := NewIncident([]Problem{deaths("orders", 30)}); one.Page != "#/failures?process=orders" {
 		t.Errorf("one process has the page %s", one.Page)
+	}
+}
+
+func TestFailuresThatGoOnKeepTheirStart(t *testing.T) {
+	for kind, deadline := range map[string]time.Duration{"jobs_dead": time.Hour, "jobs_failing": -time.Second} {
+		t.Run(kind, func(t *testing.T) {
+			onSite(t, twoProcesses+withState, func(t *testing.T, s *site) {
+				s.startFailing(map[string]error{"j": core.Fail(errors.New("no such table"))})
+				failFor := func(length time.Duration) {
+					t.Helper()
+					began := time.Now()
+					for time.Since(began) < length {
+						job, err := core.NewJob("t", nil)
+						testenv.Must(t, err)
+						job.ID = "j"
+						testenv.Must(t, job.Meta.Set("deadline", time.Now().Add(deadline).UnixMilli()))
+						testenv.Must(t, errors.Join(s.operator.Publishers.Publish(t.Context(), "report", []core.Outgoing{{Job: job}})...))
+						sim.Advance(10 * time.Second)
+					}
+					problems := Check(t.Context(), s.operator, nil).Problems
+					i := slices.IndexFunc(problems, func(p Problem) bool { return p.Kind == kind })
+					if i < 0 || problems[i].Since.Sub(began).Abs() > time.Second {
+						t.Errorf("the failures began at %s, but the problems are %+v", began, problems)
+					}
+				}
+				failFor(50 * time.Second)
+				sim.Advance(outcome.DeathWindow + time.Minute)
+				failFor(2 * outcome.DeathWindow)
+			})
+		})
 	}
 }

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -56,7 +57,7 @@ func expiryProblem(record *outcome.Failures, expired, completed int64) Problem {
 	problem.sizes = map[string]int64{"expired jobs": peakOf(minutesOf(record.Tallies), func(m history.Figures) int64 { return m.Discarded })}
 	for _, t := range record.Tallies {
 		if t.Expired > 0 {
-			problem.Since = Earlier(problem.Since, t.Latest)
+			problem.Since = Earlier(problem.Since, cmp.Or(t.ExpiredSince, t.Latest))
 		}
 	}
 	return problem
