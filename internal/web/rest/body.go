@@ -27,7 +27,15 @@ const (
 
 // marshalBody writes a response, which curl may print to a terminal.
 func marshalBody(w io.Writer, body any) error {
-	return huma.DefaultJSONFormat.Marshal(rawjson.TerminalWriter(w), body)
+	return huma.DefaultJSONFormat.Marshal(rawjson.TerminalWriter(clientWriter{w}), body)
+}
+
+// clientWriter ignores a client that went away. After such an error, huma would send a second status.
+type clientWriter struct{ w io.Writer }
+
+func (c clientWriter) Write(data []byte) (int, error) {
+	_, _ = c.w.Write(data)
+	return len(data), nil
 }
 
 // unmarshalBody is json.Unmarshal for requests. It accepts 100.0 for 100 and [] for an empty
