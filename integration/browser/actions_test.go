@@ -160,6 +160,8 @@ func (b browser) testRuntimeSchedules(t *testing.T) {
 	p.fill("dialog [name=type]", markup)
 	p.fill("[name=cron]", "never")
 	p.fill("[name=meta]", `{"tenantId":"acme"}`)
+	const payload = "{\n  \"a\": 10.0,\t\"b\" : [ \"<\" ]\n}"
+	p.fill("[name=payload]", payload)
 	p.press("dialog button", "Save")
 	p.see("dialog .alert", "cron")
 	p.checkAccessibility("form")
@@ -173,6 +175,10 @@ func (b browser) testRuntimeSchedules(t *testing.T) {
 	p.press("dialog button", "Save")
 	p.see("td", "every ")
 	s.Expect("GET /api/v1/schedules/Acme", "", webtest.Encode(object{"type": markup, "meta": object{"tenantId": "acme"}}))
+	run := webtest.Decode[struct {
+		JobID string `json:"job_id"`
+	}](t, s.Call("POST /api/v1/schedules/Acme/run", "", http.StatusOK))
+	s.AwaitRuns(run.JobID, payload)
 
 	for i := range 30 {
 		s.Call(fmt.Sprint("PUT /api/v1/schedules/filler-", i), `{"type":"x","cron":"0 0 29 2 *"}`, http.StatusOK)

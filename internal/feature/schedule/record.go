@@ -1,12 +1,13 @@
 package schedule
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/rawjson"
 	"github.com/goconsumer/consumer/internal/shared/schedule"
 )
 
@@ -37,7 +38,7 @@ type timing struct {
 }
 
 type content struct {
-	Payload     json.RawMessage            `json:"payload"`
+	Payload     json.RawMessage            `json:"payload,omitempty"`
 	Meta        map[string]json.RawMessage `json:"meta,omitempty"`
 	MaxAttempts int                        `json:"max_attempts,omitempty"`
 }
@@ -95,12 +96,18 @@ func (r *record) timeline(table *schedule.Timetable) timeline {
 }
 
 func (r *record) encode() (summaryText, contentText string, err error) {
-	var text strings.Builder
-	encoder := json.NewEncoder(&text) // writes one line for each value
-	encoder.SetEscapeHTML(false)
-	err = errors.Join(encoder.Encode(r.summary), encoder.Encode(r.content))
-	summaryText, contentText, _ = strings.Cut(strings.TrimSpace(text.String()), "\n")
-	return summaryText, contentText, err
+	summaryJSON, summaryErr := rawjson.Marshal(r.summary)
+	// An encoder would remove the spaces in the payload, so that is added afterwards.
+	rest := r.content
+	rest.Payload = nil
+	contentJSON, contentErr := rawjson.Marshal(rest)
+	if err := errors.Join(summaryErr, contentErr); err != nil {
+		return "", "", err
+	}
+	if r.Payload != nil { // A damaged record has none.
+		contentJSON = append(rawjson.AppendMember(bytes.TrimSuffix(contentJSON, []byte("}")), "payload", r.Payload), '}')
+	}
+	return string(summaryJSON), string(contentJSON), nil
 }
 
 func decodeRecord(name, summaryText, contentText string, p progress) record {

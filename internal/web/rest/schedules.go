@@ -15,7 +15,14 @@ import (
 	"github.com/goconsumer/consumer/internal/shared/schedule"
 )
 
-type scheduleStatus struct{ schedule.Status }
+type scheduleStatus struct {
+	schedule.Status
+	PayloadText string `json:"payload_text,omitempty" doc:"The payload byte for byte, for an editor. In payload, it lacks the spaces between its values."`
+}
+
+func describeSchedule(s schedule.Status) scheduleStatus {
+	return scheduleStatus{Status: s, PayloadText: string(s.Payload)}
+}
 
 type scheduleList struct {
 	Items      []scheduleStatus `json:"items" nullable:"false" doc:"The schedules of the config, then the runtime schedules, oldest first."`
@@ -71,7 +78,7 @@ func addSchedules(a *API) {
 	handle(a, operation("GET /schedules/{name}", "get-schedule", "Get a schedule"),
 		func(ctx context.Context, in *NamePath) (scheduleStatus, error) {
 			status, err := a.service.Schedules.Get(ctx, in.Name)
-			return scheduleStatus{status}, scheduleProblem(err)
+			return describeSchedule(status), scheduleProblem(err)
 		})
 	handle(a, operation("PUT /schedules/{name}", "save-schedule", "Create or replace a runtime schedule; a pause stays"),
 		func(ctx context.Context, in *saveScheduleInput) (scheduleStatus, error) {
@@ -114,7 +121,7 @@ func (h *scheduleHandlers) listSchedules(ctx context.Context, in *listSchedulesI
 	}
 	body := scheduleList{Items: []scheduleStatus{}, NextCursor: found.Next}
 	for _, status := range found.Schedules {
-		body.Items = append(body.Items, scheduleStatus{status})
+		body.Items = append(body.Items, describeSchedule(status))
 	}
 	if err != nil { // the schedules of the config are known without the state store
 		body.Error = mask.URL(err.Error())
@@ -153,7 +160,7 @@ func (h *scheduleHandlers) defineSchedule(ctx context.Context, name string, d Sc
 		return scheduleStatus{}, err
 	}
 	status, err := store(ctx, entry)
-	return scheduleStatus{status}, scheduleProblem(err)
+	return describeSchedule(status), scheduleProblem(err)
 }
 
 // replaceSchedule keeps the attempt limit, which a request can neither see nor set.
@@ -171,7 +178,7 @@ func (h *scheduleHandlers) replaceSchedule(ctx context.Context, entry schedule.S
 func (h *scheduleHandlers) pauseSchedule(paused bool) func(context.Context, *NamePath) (scheduleStatus, error) {
 	return func(ctx context.Context, in *NamePath) (scheduleStatus, error) {
 		status, err := h.schedules.SetPaused(ctx, in.Name, paused)
-		return scheduleStatus{status}, scheduleProblem(err)
+		return describeSchedule(status), scheduleProblem(err)
 	}
 }
 

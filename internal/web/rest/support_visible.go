@@ -98,9 +98,10 @@ var (
 		"processes": object("process dead failing", parts{"warnings": eachOf(hidden)}),
 	})
 	scheduleShape = object("name cron every timezone process type next_run last_run last_job_id missed source paused shadowed state", parts{
-		"payload": shownPayload,
-		"meta":    shownMeta,
-		"dropped": object("ticks at_least first last", nil),
+		"payload":      shownPayload,
+		"payload_text": nothing,
+		"meta":         shownMeta,
+		"dropped":      object("ticks at_least first last", nil),
 	})
 	auditShape = object("id at kind action outcome count at_least skipped failed requests duration_ms", parts{
 		"caller": object("via token user address", nil),

@@ -59,7 +59,7 @@
 /**
  * @typedef {{
  *   name: string, cron?: string, every?: string, timezone?: string, process: string, type: string,
- *   next_run: string, last_run?: string, last_job_id?: string, payload?: JsonText, meta?: JsonText,
+ *   next_run: string, last_run?: string, last_job_id?: string, payload?: JsonText, payload_text?: string, meta?: JsonText,
  *   missed: string, source: "config" | "runtime", paused: boolean, shadowed?: boolean, error?: string,
  *   state: "active" | "paused" | "overdue" | "failing" | "shadowed" | "unknown", last_job_error?: string,
  *   dropped?: {ticks: number, at_least?: boolean, first: string, last: string, cause: string},

@@ -50,7 +50,7 @@ async function remove({ name }) {
 }
 
 /** @param {Schedule} s */
-const definitionOf = (s) => JSON.stringify([s.type, s.process, s.cron, s.every, s.timezone, s.missed, s.payload?.text, s.meta?.text]);
+const definitionOf = (s) => JSON.stringify([s.type, s.process, s.cron, s.every, s.timezone, s.missed, s.payload_text, s.meta?.text]);
 
 /**
  * Keeps a form, which saves all its fields, from undoing what somebody has changed since it was opened.
@@ -79,7 +79,7 @@ const edit = (processes, s) => openForm({
       <label>Time zone of cron<input name="timezone" placeholder="UTC" defaultValue=${s?.timezone === "UTC" ? "" : s?.timezone} /></label>
       <${SelectField} name="missed" label="Missed runs" options=${["latest", "all", "skip"]} selected=${s?.missed} />
     </div>
-    <${JsonField} name="payload" label="Payload" rows=${4} text=${s?.payload?.text} />
+    <${JsonField} name="payload" label="Payload" rows=${4} text=${s?.payload_text} />
     <${JsonField} name="meta" label="Meta" rows=${2} text=${s?.meta?.text} />`,
   async submit({ payload, meta, ...fields }) {
     const body = { ...fields, payload: parseField(payload, "payload"), meta: parseField(meta, "meta") };
