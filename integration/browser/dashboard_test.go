@@ -20,7 +20,6 @@ func TestDashboard(t *testing.T) {
 	t.Run("ReplayAndPurge", b.testReplayAndPurge)
 	t.Run("ReadOnlyWithoutTracking", b.testReadOnlyWithoutTracking)
 	t.Run("ListsShowTheCauseOfALongError", b.testLongError)
-	t.Run("PollsWhenStreamsCannotFlush", b.testPollsWhenStreamsCannotFlush)
 	t.Run("LoginThroughMiddleware", b.testLoginThroughMiddleware)
 	t.Run("SignInLink", b.testSignInLink)
 	t.Run("SignInLinkInAnOpenTab", b.testSignInLinkInAnOpenTab)
@@ -69,7 +68,7 @@ func TestActions(t *testing.T) {
 	t.Run("WaitReasonAndReschedule", b.testWaitReasonAndReschedule)
 	t.Run("LimitsOfSingleKeys", b.testLimitsOfSingleKeys)
 	t.Run("Workflows", b.testWorkflows)
-	t.Run("LeftPagesCloseTheirStreams", b.testLeftPagesCloseTheirStreams)
+	t.Run("MoreTabsThanConnections", b.testMoreTabsThanConnections)
 	t.Run("MarkupOnDesktop", func(t *testing.T) { b.testMarkup(t, 1280, "light") })
 	t.Run("MarkupOnPhone", func(t *testing.T) { b.testMarkup(t, 390, "dark") })
 }

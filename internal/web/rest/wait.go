@@ -15,7 +15,7 @@ import (
 	"github.com/goconsumer/consumer/tracking"
 )
 
-// maxWaits is separate from maxStreams, so that waiting clients cannot lock out the dashboard.
+// maxWaits is separate from maxStreams, so that waiting clients cannot lock out the event streams.
 const maxWaits = 250
 
 // waitInput's longest timeout leaves part of requestTimeout for reading the job.

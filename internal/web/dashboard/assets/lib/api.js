@@ -8,7 +8,6 @@ import { Store } from "./store.js";
 const tokenKey = `consumer.token:${location.pathname}`;
 // Set when a program's own middleware asks for the token. Otherwise Authorization stays free for a proxy's login.
 const bearerKey = `consumer.bearer:${location.pathname}`;
-const reconnectMs = 2000;
 
 /** Whether the server has asked for a token. */
 export const signedOut = new Store(false);
@@ -155,27 +154,6 @@ export async function requestLines(url, body, signal, onLine) {
   await readLines(response, (line) => onLine((last = JSON.parse(line))));
   if (last.error || !last.finished) throw new ApiError(0, last.error ?? "The connection was lost.");
 }
-
-/**
- * Reads Server-Sent Events and reconnects until the signal aborts. EventSource is
- * not used because it cannot send the token.
- * @param {string} url relative to api/v1/
- * @param {AbortSignal} signal
- * @param {(data: string) => void} onData
- * @param {() => void} [onDisconnect]
- */
-export async function stream(url, signal, onData, onDisconnect) {
-  while (!signal.aborted) {
-    const status = await readEvents(url, signal, onData).catch((/** @type {ApiError} */ error) => error.status);
-    if (!signal.aborted) onDisconnect?.();
-    if (status === 501) return; // the server cannot stream
-    await new Promise((resolve) => setTimeout(resolve, reconnectMs));
-  }
-}
-
-/** @type {(url: string, signal: AbortSignal, onData: (data: string) => void) => Promise<void>} */
-const readEvents = async (url, signal, onData) =>
-  readLines(await send(url, { signal }), (line) => line.startsWith("data: ") && onData(line.slice("data: ".length)));
 
 /** @type {(response: Response, onLine: (line: string) => unknown) => Promise<void>} */
 const readLines = async (response, onLine) => {

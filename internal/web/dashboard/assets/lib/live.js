@@ -1,15 +1,16 @@
-// The statistics that the server streams, and the state of the connection.
-import { session, stream } from "./api.js";
+// The statistics, and the state of the connection.
+import { session } from "./api.js";
 import { offline, useResource, visible } from "./resource.js";
 import { Store } from "./store.js";
-import { useLayoutEffect, useMemo, useState } from "./view.js";
+import { useLayoutEffect, useMemo, useRef } from "./view.js";
 
 /** @import { Resource } from "./resource.js" */
 /** @import { Info, Stats, Timeline } from "./types.js" */
 
 const historyMs = 5 * 60_000;
 const maxGapMs = 15_000;
-const maxSilenceMs = 3000;
+// The server makes a sample each second. Asking at that pace would miss every other one.
+const sampleReloadMs = 500;
 const maxSampleAgeMs = 8000;
 
 /** Recent statistics, oldest first. */
@@ -18,23 +19,6 @@ session.subscribe(() => samples.set([]));
 
 /** Returns the latest statistics of each process, or undefined before the first sample. */
 export const useProcesses = () => samples.use().at(-1)?.processes;
-
-/**
- * Reads an event stream while the tab is visible. Browsers allow only six
- * connections per host, so hidden tabs must not keep theirs.
- * @param {string} url
- * @param {(data: string) => void} onData
- * @param {() => void} [onDisconnect]
- */
-export function useStream(url, onData, onDisconnect) {
-  const shown = visible.use();
-  // A plain effect would be too late for a page that the browser freezes for its back button.
-  useLayoutEffect(() => {
-    const abort = new AbortController();
-    if (shown) stream(url, abort.signal, onData, onDisconnect);
-    return () => abort.abort();
-  }, [url, shown]);
-}
 
 /** @param {Stats} sample */
 function addSample(sample) {
@@ -46,34 +30,21 @@ function addSample(sample) {
 }
 
 /**
- * Fills `samples`, and returns whether the latest is recent. It polls while the stream is refused, or is held in a buffer on the way.
+ * Fills `samples`, and returns whether the latest is recent. It does not read the server's stream, because all tabs
+ * of a browser share six connections to a host.
  * @returns {boolean | undefined} undefined before the first sample
  */
-function useStatsStream() {
-  const [source] = useState({ streamedAt: Date.now(), polledAt: 0, receivedAt: 0 });
-  /** @param {Stats} sample */
-  function add(sample) {
-    source.receivedAt = Date.now();
-    addSample(sample);
-  }
-  /** @param {string} data */
-  function receive(data) {
-    /** @type {Stats} */
-    const sample = JSON.parse(data);
-    if (Date.parse(sample.at) < source.polledAt) return; // a buffer has released old events
-    source.streamedAt = Date.now();
-    add(sample);
-  }
-  useStream("stats/stream", receive, () => (source.streamedAt = 0));
+function useStats() {
+  const receivedAt = useRef(0);
   /** @type {Resource<Stats>} */
-  const { data: polled } = useResource(Date.now() - source.streamedAt > maxSilenceMs ? "stats" : "");
+  const { data } = useResource("stats", { everyMs: sampleReloadMs, goesFirst: true });
   useLayoutEffect(() => {
-    if (!polled || Date.parse(polled.at) <= Date.parse(samples.value.at(-1)?.at ?? "")) return;
-    source.polledAt = Date.parse(polled.at);
-    add(polled);
-  }, [polled]);
+    if (!data) return;
+    receivedAt.current = Date.now();
+    addSample(data);
+  }, [data?.at]);
   const resumedAt = useMemo(Date.now, [visible.value, offline.use()]); // no sample is due while the tab is hidden or offline
-  return samples.use().length ? Date.now() - Math.max(source.receivedAt, resumedAt) < maxSampleAgeMs : undefined;
+  return samples.use().length ? Date.now() - Math.max(receivedAt.current, resumedAt) < maxSampleAgeMs : undefined;
 }
 
 /**
@@ -87,7 +58,7 @@ export function useServer() {
   useLayoutEffect(() => {
     if (offline.value !== isLost) offline.set(isLost);
   }, [isLost]);
-  const isCurrent = useStatsStream();
+  const isCurrent = useStats();
   if (isLost) return { info, status: "Offline" };
   if (isCurrent === undefined) return { info, status: "Connecting" };
   return { info, status: isCurrent ? "Live" : "Slow" };

@@ -21,6 +21,7 @@ import { useEffect, useRef, useState } from "./view.js";
  * @property {unknown} [version] reloads when this changes
  * @property {boolean} [isCostly] reloads less often the longer a request takes
  * @property {(data: T) => string[]} [rows] the keys of a table's rows, which do not move while the user is at them
+ * @property {boolean} [goesFirst] the request does not wait for those of other resources
  * @property {boolean} [isProbe] the request tells whether the server answers, so it is never held back and gives up early
  */
 
@@ -32,7 +33,7 @@ const timeoutMs = 30_000; // the server gives up on a store before that
 // The time between two costly requests, as a multiple of the response time, and its limit after an error.
 const costFactor = 10;
 const maxRetryMs = 10_000;
-// Browsers open six connections to a host. A silent store must leave some for the streams and the probe.
+// Browsers open six connections to a host. A silent store must leave some for the statistics, the probe and actions.
 const maxRequests = 3;
 
 export const visible = new Store(!document.hidden);
@@ -150,7 +151,8 @@ class Loader {
    * @returns {Promise<Resource<T>>}
    */
   async #fetch(signal) {
-    const giveBack = this.options().isProbe ? undefined : await takeConnection();
+    const { isProbe, goesFirst } = this.options();
+    const giveBack = isProbe || goesFirst ? undefined : await takeConnection();
     const sentAt = Date.now();
     try {
       const data = await request("GET", this.url, undefined, signal);

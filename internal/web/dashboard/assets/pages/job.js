@@ -8,8 +8,7 @@ import { path, request } from "../lib/api.js";
 import { allHosts } from "../lib/fleet.js";
 import { clock, duration, errorSummary, number, unknown } from "../lib/format.js";
 import { attemptCount, isFinished, isScheduled, isWaiting, priorities, stateLabel } from "../lib/job.js";
-import { useStream } from "../lib/live.js";
-import { refresh, useResource } from "../lib/resource.js";
+import { useResource } from "../lib/resource.js";
 import { link, navigate, withQuery } from "../lib/router.js";
 import { html } from "../lib/view.js";
 
@@ -184,7 +183,6 @@ function JobDetails({ job, fleet, readOnly }) {
 export function JobPage({ info, fleet, query: { id = "", process } }) {
   /** @type {Resource<Job>} */
   const job = useResource(jobURL({ id, process }));
-  useStream(withQuery("events", { job: id }), refresh);
   if (job.error?.status === 404) {
     return html`<${PageHeader} title="Job not found" subtitle="It was deleted, its retention period ended, or it was never tracked." />`;
   }
