@@ -170,7 +170,9 @@ func TestEveryConfigKeyHasAGoForm(t *testing.T) {
 			if found && field.Type.Kind() != reflect.Struct {
 				return
 			}
-			section = field.Type
+			if found {
+				section = field.Type
+			}
 		}
 		if len(key.Keys) == 0 && !inSameSettings(path) {
 			t.Errorf("the config key %s has no Go form: add one, and list it in sameSettings or otherKeys", path)
