@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/feature/metrics"
 )
 
@@ -26,6 +27,21 @@ func TestSeriesAreZeroBeforeTheFirstJob(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestATypeHasOneSeriesUntilItHasRun(t *testing.T) {
+	m := metrics.New()
+	m.ExpectTypes("p", "idle", "busy")
+	m.Listener()(&core.Event{Kind: eventkind.Finished, Process: "p", Type: "busy", Outcome: core.OutcomeSuccess, Cost: time.Second})
+	got := scrape(t, m)
+	if n := strings.Count(got, `type="idle"`); n != 1 {
+		t.Errorf("a type that has not run has %d series", n)
+	}
+	for _, series := range []string{`jobs_total{outcome="requeued",process="p",type="busy"} 0`, `job_duration_seconds_count{process="p",type="busy"} 1`} {
+		if !strings.Contains(got, series) {
+			t.Errorf("%s is missing", series)
+		}
+	}
 }
 
 func TestFrozenBrokersShareOneScrapeDeadline(t *testing.T) {

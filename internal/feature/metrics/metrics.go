@@ -104,18 +104,24 @@ func (m *Metrics) startAtZero(process string) {
 		histogram.WithLabelValues(process)
 	}
 	m.redeliveries.WithLabelValues(process, "orphan")
-	m.ExpectTypes(process, "other")
+	m.startType(process, "other")
+	m.duration.WithLabelValues(process, "other")
 }
 
-// ExpectTypes exports jobs_total as 0 for every outcome of the given registered
-// types, so that increase() sees the first job of each.
+// ExpectTypes exports the dead jobs of the given registered types as 0, so that an alert on increase() sees the first
+// one. The other series of a type start with its first job, because a program may register thousands.
 func (m *Metrics) ExpectTypes(process string, types ...string) {
 	for _, jobType := range types {
-		for _, outcome := range []core.Outcome{
-			core.OutcomeSuccess, core.OutcomeRequeued, core.OutcomeDead, core.OutcomeDiscarded, core.OutcomeDeferred, core.OutcomeReleased,
-		} {
-			m.seriesOf(seriesKey{process, jobType, outcome})
-		}
+		m.jobs.WithLabelValues(process, jobType, string(core.OutcomeDead))
+	}
+}
+
+// startType exports jobs_total as 0 for every outcome of a type, so that increase() sees the first job of each.
+func (m *Metrics) startType(process, jobType string) {
+	for _, outcome := range []core.Outcome{
+		core.OutcomeSuccess, core.OutcomeRequeued, core.OutcomeDead, core.OutcomeDiscarded, core.OutcomeDeferred, core.OutcomeReleased,
+	} {
+		m.jobs.WithLabelValues(process, jobType, string(outcome))
 	}
 }
 
@@ -181,6 +187,7 @@ func (m *Metrics) seriesOf(key seriesKey) *series {
 		return s
 	}
 	jobType := cmp.Or(key.jobType, "other")
+	m.startType(key.process, jobType)
 	s = &series{
 		jobs:     m.jobs.WithLabelValues(key.process, jobType, string(key.outcome)),
 		duration: m.duration.WithLabelValues(key.process, jobType),
