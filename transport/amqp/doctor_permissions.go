@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/goconsumer/consumer/internal/base/shellword"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/amqp/internal/broker"
-	"github.com/goconsumer/consumer/transport/amqp/internal/management"
 	"github.com/goconsumer/consumer/transport/amqp/internal/topology"
 )
 
@@ -99,7 +99,7 @@ func (d *doctor) checkPermissions(context.Context) error {
 	if err != nil {
 		return err
 	}
-	vhost := management.Quote(d.driver.dialer.Endpoint.Vhost)
+	vhost := shellword.Quote(d.driver.dialer.Endpoint.Vhost)
 	if len(closed) > 0 {
 		d.add("permissions", transport.SeverityError, "the user lacks "+strings.Join(closed, ", "), "the process cannot bind its queue",
 			"add these keys to the user's read pattern with rabbitmqctl set_topic_permissions -p "+vhost)

@@ -8,8 +8,8 @@ import (
 	"reflect"
 	"regexp"
 	"slices"
-	"strings"
 
+	"github.com/goconsumer/consumer/internal/base/shellword"
 	"github.com/goconsumer/consumer/internal/shared/setuperr"
 )
 
@@ -116,11 +116,8 @@ func (p Policy) RemoveCommand(vhost string, keys ...string) string {
 	definition, err := json.Marshal(rest)
 	// ApplyTo is empty if the policy is known only from a queue's statistics.
 	if err != nil || len(rest) == 0 || p.ApplyTo == "" {
-		return fmt.Sprintf("rabbitmqctl clear_%s -p %s %s", kind, Quote(vhost), Quote(p.Name))
+		return fmt.Sprintf("rabbitmqctl clear_%s -p %s %s", kind, shellword.Quote(vhost), shellword.Quote(p.Name))
 	}
 	return fmt.Sprintf("rabbitmqctl set_%s -p %s --priority=%d --apply-to %s %s %s %s",
-		kind, Quote(vhost), p.Priority, p.ApplyTo, Quote(p.Name), Quote(p.Pattern), Quote(string(definition)))
+		kind, shellword.Quote(vhost), p.Priority, p.ApplyTo, shellword.Quote(p.Name), shellword.Quote(p.Pattern), shellword.Quote(string(definition)))
 }
-
-// Quote quotes an argument of a suggested command for a POSIX shell.
-func Quote(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/base/mask"
+	"github.com/goconsumer/consumer/internal/base/shellword"
 )
 
 const (
@@ -71,15 +72,13 @@ func (p *Program) Invocation() string {
 	line := p.Opts.Name
 	for _, url := range p.URLs {
 		if mask.URL(url) == url {
-			line += " --url=" + shellQuoted(url)
+			line += " --url=" + shellword.Quote(url)
 		} else { // It may have a secret.
 			line += " --url=URL"
 		}
 	}
 	if p.AppConfig != "" && p.AppConfig != fromParent {
-		line += " --app-config=" + shellQuoted(p.AppConfig)
+		line += " --app-config=" + shellword.Quote(p.AppConfig)
 	}
 	return line
 }
-
-func shellQuoted(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
