@@ -30,15 +30,18 @@ func need(t *testing.T, provider, program string) {
 type program struct{ provider, interpreter, file string }
 
 var (
-	celery          = program{"python-producers", "python-with-producers", "celery_send.py"}
-	celeryWorker    = program{"python-producers", "python-with-producers", "celery_worker.py"}
-	cloudEvents     = program{"python-producers", "python-with-producers", "cloudevents_send.py"}
-	confluent       = program{"python-producers", "python-with-producers", "confluent_send.py"}
-	confluentReader = program{"python-producers", "python-with-producers", "confluent_read.py"}
-	ownConsumer     = program{"python-producers", "python-with-producers", "takeover.py"}
-	debezium        = program{"debezium", "java-with-debezium", "Debezium.java"}
-	sidekiq         = program{"sidekiq", "ruby", "sidekiq_send.rb"}
-	symfony         = program{"symfony-messenger", "php", "symfony_send.php"}
+	celery            = program{"python-producers", "python-with-producers", "celery_send.py"}
+	celeryWorker      = program{"python-producers", "python-with-producers", "celery_worker.py"}
+	cloudEvents       = program{"python-producers", "python-with-producers", "cloudevents_send.py"}
+	cloudEventsReader = program{"python-producers", "python-with-producers", "cloudevents_read.py"}
+	librdkafkaKeys    = program{"python-producers", "python-with-producers", "keys_send.py"}
+	javaKeys          = program{"debezium", "java-with-debezium", "KeysSend.java"}
+	confluent         = program{"python-producers", "python-with-producers", "confluent_send.py"}
+	confluentReader   = program{"python-producers", "python-with-producers", "confluent_read.py"}
+	ownConsumer       = program{"python-producers", "python-with-producers", "takeover.py"}
+	debezium          = program{"debezium", "java-with-debezium", "Debezium.java"}
+	sidekiq           = program{"sidekiq", "ruby", "sidekiq_send.rb"}
+	symfony           = program{"symfony-messenger", "php", "symfony_send.php"}
 )
 
 // commandLine returns the command that runs the program.
