@@ -26,7 +26,7 @@
 // comparison with a release; distance.go, steady.go, trial.go, drain.go, enqueue.go, times.go, delayed.go what is measured;
 // redis*.go the Redis family; raw.go, watermill.go, asynq.go its contenders; rabbit*.go
 // the RabbitMQ family with its own; kafka*.go the Kafka family with its own; ours.go this project in all families;
-// postgres*.go and river.go the PostgreSQL family;
+// topics.go the families that publish events; postgres*.go and river.go the PostgreSQL family;
 // workflow*.go and bullmq.go the workflows family, whose peer runs in Node.js (bullmq/);
 // idle*.go the families that watch the stock binary with many idle processes, and fleet*.go those with many hosts;
 // probe.go and group.go how CPU and memory are read; report.go, table.go and docs.go what comes out.
