@@ -54,6 +54,11 @@ func (c *Config) Destination(name string) *Process {
 // Destinations returns the processes, and then the topics.
 func (c *Config) Destinations() []*Process { return slices.Concat(c.Processes, c.Topics) }
 
+// BrokerTopics returns the topics that are an exchange or a Kafka topic.
+func (c *Config) BrokerTopics() []*Process {
+	return slicex.Filter(c.Topics, func(t *Process) bool { return t.Topic.IsAtBroker })
+}
+
 // TopicsOf returns the topics that list a process.
 func (c *Config) TopicsOf(process string) []*Process {
 	return slicex.Filter(c.Topics, func(t *Process) bool { return slices.Contains(t.Topic.Processes, process) })

@@ -256,6 +256,20 @@ func DriverAs[T any](c Resolver, name, command string) (*config.Process, T, erro
 	return process, feature, err
 }
 
+// OrTopic returns a Resolver that also knows the topics at a broker.
+func (c *Connections) OrTopic() Resolver { return topicResolver{c} }
+
+type topicResolver struct{ *Connections }
+
+func (r topicResolver) Resolve(name string) (*config.Process, core.Driver, error) {
+	topic := r.Config().Topic(name)
+	if topic == nil || !topic.Topic.IsAtBroker {
+		return r.Connections.Resolve(name)
+	}
+	driver, err := r.CurrentDriver(topic.Transport)
+	return topic, driver, err
+}
+
 // KindOf returns the kind of a transport. A driver that was passed in without a URL is named after its package.
 func (c *Connections) KindOf(name string) transport.Transport {
 	endpoint, _ := FindEndpoint(c.Config(), name)

@@ -49,6 +49,9 @@ func page(transports transport.Set) string {
 	}
 	for _, t := range transports {
 		fmt.Fprintf(&out, "\n## %s\n\nFurther keys of a process on %s:\n%s", t.Name, t.Title, table(t.Keys))
+		if t.TopicKeys != nil {
+			fmt.Fprintf(&out, "\nFurther keys of a topic on %s:\n%s", t.Title, table(t.TopicKeys))
+		}
 	}
 	return out.String()
 }

@@ -8,19 +8,19 @@ import (
 	"github.com/goconsumer/consumer/transport"
 )
 
-// DiffTopology compares the broker objects of a process with its config.
+// DiffTopology compares the broker objects of a process or topic with its config.
 func DiffTopology(ctx context.Context, connections *host.Connections, name string) ([]transport.Object, error) {
-	process, manager, err := host.DriverAs[transport.TopologyManager](connections, name, "topology")
+	process, manager, err := host.DriverAs[transport.TopologyManager](connections.OrTopic(), name, "topology")
 	if err != nil {
 		return nil, err
 	}
 	return manager.DiffTopology(ctx, connections.Binding(process))
 }
 
-// ApplyTopology creates the missing broker objects of a process and returns the state of
+// ApplyTopology creates the missing broker objects of a process or topic and returns the state of
 // all objects afterwards. It never deletes one.
 func ApplyTopology(ctx context.Context, connections *host.Connections, name string) ([]transport.Object, error) {
-	process, manager, err := host.DriverAs[transport.TopologyManager](connections, name, "topology")
+	process, manager, err := host.DriverAs[transport.TopologyManager](connections.OrTopic(), name, "topology")
 	if err != nil {
 		return nil, err
 	}
@@ -44,9 +44,9 @@ func ApplyTopology(ctx context.Context, connections *host.Connections, name stri
 	return after, err
 }
 
-// Topology lists the broker objects of a process without connecting.
+// Topology lists the broker objects of a process or topic without connecting.
 func Topology(connections *host.Connections, name string) ([]transport.Object, error) {
-	process, manager, err := host.DriverAs[transport.TopologyManager](connections, name, "topology")
+	process, manager, err := host.DriverAs[transport.TopologyManager](connections.OrTopic(), name, "topology")
 	if err != nil {
 		return nil, err
 	}

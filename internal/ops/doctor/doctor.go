@@ -27,8 +27,8 @@ const doctorTimeout = time.Minute
 // searchPatience bounds the search for the queues of one transport.
 const searchPatience = 20 * time.Second
 
-// Run checks the settings and brokers of the given processes. It changes nothing.
-func Run(ctx context.Context, s *wiring.Service, picked []*config.Process) ([]host.Finding, error) {
+// Run checks the settings and brokers of the given processes and topics. It changes nothing.
+func Run(ctx context.Context, s *wiring.Service, picked, topics []*config.Process) ([]host.Finding, error) {
 	described := make([]describe.ProcessInfo, len(picked))
 	for i, process := range picked {
 		info, err := describe.Process(s.Roles, process)
@@ -39,7 +39,7 @@ func Run(ctx context.Context, s *wiring.Service, picked []*config.Process) ([]ho
 	}
 	bounded, cancel := context.WithTimeout(ctx, doctorTimeout)
 	defer cancel()
-	results := make([][]host.Finding, len(picked))
+	results := make([][]host.Finding, len(picked)+len(topics))
 	searched := observe.OnePerTransport(picked)
 	var wg sync.WaitGroup
 	for i, process := range picked {
@@ -57,6 +57,13 @@ func Run(ctx context.Context, s *wiring.Service, picked []*config.Process) ([]ho
 			c.handlers(described[i].Handlers)
 			c.shutdownTimeout()
 			results[i] = c.Findings
+		})
+	}
+	for i, topic := range topics {
+		wg.Go(func() {
+			c := &checkup{service: s, Checkup: host.Checkup{Process: topic}}
+			c.broker(bounded)
+			results[len(picked)+i] = c.Findings
 		})
 	}
 	stalled := stalls(bounded, s.Features)
@@ -81,7 +88,7 @@ type checkup struct {
 }
 
 func (c *checkup) broker(ctx context.Context) {
-	_, diagnoser, err := host.DriverAs[transport.Diagnoser](c.service.Connections, c.Process.Name, "doctor")
+	_, diagnoser, err := host.DriverAs[transport.Diagnoser](c.service.Connections.OrTopic(), c.Process.Name, "doctor")
 	switch {
 	case errors.Is(err, host.ErrEmbedded):
 		c.Add("persistence", transport.SeverityDataLoss, "the broker is embedded",

@@ -9,7 +9,7 @@ import (
 // problem has a brief.
 var quoteNothing = []string{
 	"store_filling", "connections_low", "host_lost", "no_worker", "previous_address", "unknown_queue", "slots_busy",
-	"outbox_stalled", "workflows_stalled", "config_differs",
+	"outbox_stalled", "workflows_stalled", "config_differs", "few_partitions",
 }
 
 // namedByApplication are the kinds whose subject is a workflow or a schedule, which may be named after a customer.

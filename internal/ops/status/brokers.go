@@ -102,7 +102,7 @@ func (q queue) isDeadLetterStoreDown() bool {
 
 // brokerProblems returns the ids of the problems that keep the broker of a process from taking jobs.
 func brokerProblems(cfg *config.Config, name string) []string {
-	process := cfg.Process(name)
+	process := cfg.Destination(name)
 	if process == nil {
 		return nil
 	}

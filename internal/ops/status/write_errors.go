@@ -46,7 +46,7 @@ func (f *facts) evidenceOf(selects func(writeerr.Series) bool) (e evidence, foun
 
 func (f *facts) evidenceOfBroker(transport string, selects func(writeerr.Cause) bool) (_ evidence, found bool) {
 	return f.evidenceOf(func(t writeerr.Series) bool {
-		process := f.config.Process(t.Subject)
+		process := f.config.Destination(t.Subject)
 		return t.Action != writeerr.Store && process != nil && process.Transport == transport && selects(t.Cause)
 	})
 }
@@ -82,10 +82,12 @@ func slowLookups(_ context.Context, f *facts) ([]Problem, error) {
 	}}, nil
 }
 
-// failingPublishes covers the causes that brokersFull does not.
+// failingPublishes covers the causes that brokersFull and fullSubscribers do not.
 func failingPublishes(ctx context.Context, f *facts) (problems []Problem, _ error) {
 	for _, endpoint := range f.config.Transports {
-		e, found := f.evidenceOfBroker(endpoint.Name, func(c writeerr.Cause) bool { return !c.RefusesWrites() && c != writeerr.Lost })
+		e, found := f.evidenceOfBroker(endpoint.Name, func(c writeerr.Cause) bool {
+			return !c.RefusesWrites() && c != writeerr.Lost && c != writeerr.PartlyDelivered
+		})
 		if !found {
 			continue
 		}

@@ -17,6 +17,9 @@ import (
 // ownTopic matches the retry and dead-letter topics of any process.
 var ownTopic = regexp.MustCompile(`^.+\.[\w-]+\.(dead|dead\.state|retry\.due|retry\.state|retry\.[0-9][0-9.hms]*[hms])$`)
 
+// IsOwnOfAny reports whether a name is that of a retry or dead-letter topic of any process.
+func IsOwnOfAny(name string) bool { return ownTopic.MatchString(name) }
+
 // CompilePattern compiles an expression so that it matches whole names.
 func CompilePattern(expression string) (*regexp.Regexp, error) {
 	if _, err := regexp.Compile(expression); err != nil { // the added group could balance a stray parenthesis

@@ -2,9 +2,11 @@ package app
 
 import (
 	"context"
+	"slices"
 
 	"github.com/spf13/cobra"
 
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
@@ -86,6 +88,30 @@ func UnnamedProcessError(cfg *config.Config) error {
 // OpenProcesses is OpenService followed by Pick.
 func (p *Program) OpenProcesses(names []string) (*wiring.Service, []*config.Process, error) {
 	return OpenAndPick(p, host.RoleClient, func(cfg *config.Config) ([]*config.Process, error) { return p.Pick(cfg, names) })
+}
+
+// OpenProcessesAndTopics is OpenProcesses for a command that also acts on the topics at a broker. It returns the named
+// ones, or all if names is nil. A named topic of copies stands for its processes.
+func OpenProcessesAndTopics(p *Program, names []string) (_ *wiring.Service, picked, topics []*config.Process, _ error) {
+	service, picked, err := OpenAndPick(p, host.RoleClient, func(cfg *config.Config) ([]*config.Process, error) {
+		topics = slicex.Filter(cfg.BrokerTopics(), func(topic *config.Process) bool { return names == nil || slices.Contains(names, topic.Name) })
+		if len(names) == 0 {
+			return p.Pick(cfg, names)
+		}
+		var processes []string
+		for _, name := range names {
+			if topic := cfg.Topic(name); topic == nil {
+				processes = append(processes, name)
+			} else if !topic.Topic.IsAtBroker {
+				processes = append(processes, topic.Topic.Processes...)
+			}
+		}
+		if processes == nil {
+			return nil, nil
+		}
+		return p.Pick(cfg, processes)
+	})
+	return service, picked, topics, err
 }
 
 // OpenProcessesInUse is OpenProcesses whose default also has the disabled processes that a host runs.

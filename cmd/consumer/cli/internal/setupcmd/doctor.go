@@ -20,7 +20,7 @@ func doctorCommand(p *app.Program) *cobra.Command {
 		Use:   "doctor",
 		Short: "Check brokers and settings for problems",
 		Long: `Check connections, permissions, broker settings, handlers and timeouts. Each problem
-comes with its consequence and a fix. Nothing is changed.
+comes with its consequence and a fix. Nothing is changed. --process also takes topics.
 
 The exit code is 1 if jobs could be lost or cannot run, and 69 if the only such problem
 is an unreachable broker. Warnings exit with 0.`,
@@ -31,11 +31,11 @@ is an unreachable broker. Warnings exit with 0.`,
 	app.AddProcessesFlag(cmd, &names, app.AllEnabledByDefault)
 	output := app.AddOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		service, picked, err := p.OpenProcesses(names)
+		service, picked, topics, err := app.OpenProcessesAndTopics(p, names)
 		if err != nil {
 			return err
 		}
-		findings, err := doctor.Run(cmd.Context(), service, picked)
+		findings, err := doctor.Run(cmd.Context(), service, picked, topics)
 		if err != nil {
 			return err
 		}

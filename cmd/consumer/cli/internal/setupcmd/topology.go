@@ -29,12 +29,12 @@ func topologyCommand(p *app.Program) *cobra.Command {
 	}, topologyAction(p, describe.DiffTopology, &cobra.Command{
 		Use:     "diff",
 		Short:   "Compare the broker's objects with the config",
-		Long:    "Compare the broker's objects with the config. The exit code is 1 if one is missing or differs.",
+		Long:    "Compare the broker's objects with the config. The exit code is 1 if one is missing or differs. --process also takes topics.",
 		Example: "  consumer topology diff --process=orders",
 	}), topologyAction(p, describe.ApplyTopology, &cobra.Command{
 		Use:     "apply",
 		Short:   "Create the missing objects",
-		Long:    "Create the missing objects, even if the process has declare: none. Nothing is deleted.",
+		Long:    "Create the missing objects, even if the process or topic has declare: none. Nothing is deleted.",
 		Example: "  consumer topology apply --process=orders",
 	}))
 }
@@ -45,16 +45,20 @@ func topologyAction(p *app.Program, action func(context.Context, *host.Connectio
 	output := app.AddOutputFlag(cmd)
 	cmd.Args = app.NoArgs
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		service, picked, err := p.OpenProcesses(names)
+		service, picked, topics, err := app.OpenProcessesAndTopics(p, names)
 		if err != nil {
 			return err
 		}
 		rows := []processObject{}
 		var failed error
-		for _, process := range picked {
+		for _, process := range append(topics, picked...) {
+			kind := "process"
+			if process.Topic != nil {
+				kind = "topic"
+			}
 			objects, err := action(cmd.Context(), service.Connections, process.Name)
 			if err != nil {
-				failed = errors.Join(failed, app.BrokerError(fmt.Errorf("process %s: %w", process.Name, err)))
+				failed = errors.Join(failed, app.BrokerError(fmt.Errorf("%s %s: %w", kind, process.Name, err)))
 			}
 			for _, object := range objects {
 				rows = append(rows, processObject{process.Name, object})

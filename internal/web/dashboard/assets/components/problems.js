@@ -21,6 +21,7 @@ const kindNames = {
   unknown_queue: "other queues", breaker_open: "circuit breakers", slots_busy: "slots", key_blocked: "keys", jobs_dead: "failures", jobs_failing: "failures",
   jobs_lost: "failures", previous_address: "previous addresses", outbox_stalled: "the outbox", store_filling: "the stores' memory",
   workflows_failed: "workflows", ticks_dropped: "schedules", notify_failing: "notifications", connections_low: "connections",
+  subscriber_full: "subscribers", few_partitions: "partitions",
 };
 
 /** @type {Record<string, number>} */
