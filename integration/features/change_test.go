@@ -17,6 +17,7 @@ import (
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/ops/causes"
 	"github.com/goconsumer/consumer/internal/recordstore"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/tracking"
@@ -118,10 +119,11 @@ func TestWorkflowRetryCanKeepACheckpoint(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
 	l := newLab(t, newRedis(t))
-	var firstRow atomic.Int64
+	var firstRow, runs atomic.Int64
 	l.runWithStoreCut(new(atomic.Bool), func(ctx context.Context, _ *core.Job) error {
 		row, err := consumer.LoadCheckpoint[int64](ctx)
 		firstRow.Store(row)
+		runs.Add(1)
 		return cmp.Or(err, consumer.SaveCheckpoint(ctx, row+20), consumer.Fail(errors.New("bad row")))
 	})
 	l.command("workflows", "submit", l.writeFile(`{"id":"w","steps":{"import":{"process":"play","type":"import"}}}`))
@@ -131,7 +133,7 @@ func TestWorkflowRetryCanKeepACheckpoint(t *testing.T) {
 		failures++
 		e2e.Eventually(t, limit, "the step has failed", func() bool {
 			_, dead := l.Broker.Counts(t, "play")
-			return int(dead) == failures
+			return int(runs.Load()) == failures && dead == 1
 		})
 		if firstRow.Load() != row {
 			t.Errorf("the step began at row %d, want %d", firstRow.Load(), row)
@@ -145,4 +147,42 @@ func TestWorkflowRetryCanKeepACheckpoint(t *testing.T) {
 	wantFailureFrom(40)
 	l.command("workflows", "retry", "w")
 	wantFailureFrom(0)
+}
+
+func TestWorkflowRetryRemovesOnlyTheDeadLettersOfTheStepsThatItRunsAgain(t *testing.T) {
+	t.Parallel()
+	e2e.EachBrokerIfFull(t, func(t *testing.T, b e2e.Broker) {
+		l := newLab(t, b)
+		var isRepaired atomic.Bool
+		l.runWithStoreCut(new(atomic.Bool), func(_ context.Context, job *core.Job) error {
+			if isRepaired.Load() || job.Type == "fallback" {
+				return nil
+			}
+			return consumer.Fail(errors.New("broken"))
+		})
+		l.command("workflows", "submit", l.writeFile(`{"id":"one","steps":{"a":{"process":"play","type":"single"}}}`))
+		l.command("workflows", "submit", l.writeFile(`{"id":"two","steps":{
+			"a":{"process":"play","type":"pair"}, "b":{"process":"play","type":"pair"}, "c":{"process":"play","type":"handled"},
+			"d":{"process":"play","type":"fallback","needs":["c"],"when":"fallback"}}}`))
+		deadTypes := func() (types []string) {
+			var report causes.FailureReport
+			e2e.CLI{Lab: l.Lab, Binary: e2e.Worker}.Decode(&report, "failures")
+			for _, group := range report.Groups {
+				types = append(types, slices.Repeat([]string{group.Type}, group.Dead)...)
+			}
+			return slices.Sorted(slices.Values(types))
+		}
+		e2e.Eventually(t, limit, "four steps have died", func() bool {
+			status, err := l.API.Workflow(t.Context(), "two")
+			return err == nil && status.State == consumer.WorkflowFailed && len(deadTypes()) == 4
+		})
+		isRepaired.Store(true)
+		for _, c := range []struct{ id, left string }{{"two", "handled single"}, {"one", "handled"}} {
+			l.command("workflows", "retry", c.id)
+			if got := strings.Join(deadTypes(), " "); got != c.left {
+				t.Errorf("after the retry of %s, the dead letters are of %q, want %q", c.id, got, c.left)
+			}
+		}
+		l.AwaitCount("play", tracking.StateComplete, 4)
+	})
 }

@@ -19,17 +19,7 @@ import (
 // envelope of a step, so the retry adds them as it publishes.
 type checkpoints map[string]json.RawMessage
 
-func (r *Reader) readCheckpoints(ctx context.Context, h *model.Header) (checkpoints, error) {
-	var failed []model.StepStatus
-	err := r.scan(ctx, h.Run, allIndexes(h), model.StepParts{}, func(s model.StoredStep) bool {
-		if !s.Signal && (s.State == model.StepFailed || s.State == model.StepCancelled) {
-			failed = append(failed, s.StepStatus)
-		}
-		return true
-	})
-	if err != nil {
-		return nil, err
-	}
+func (r *Reader) readCheckpoints(ctx context.Context, failed failedSteps) (_ checkpoints, err error) {
 	found := checkpoints{}
 	unrecorded, processes := map[string]bool{}, map[string]bool{}
 	for _, step := range failed {

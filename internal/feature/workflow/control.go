@@ -39,7 +39,7 @@ type RetryOptions struct {
 	KeepCheckpoint bool `json:"keep_checkpoint,omitempty" doc:"Let the steps continue from the checkpoints in their records or dead letters."`
 }
 
-// Retry publishes the failed, cancelled and stalled steps of a workflow again.
+// Retry publishes the failed, cancelled and stalled steps of a workflow again, and removes their dead letters.
 func (w *Workflows) Retry(ctx context.Context, id string) error {
 	return w.RetryWith(ctx, id, RetryOptions{})
 }
@@ -71,12 +71,23 @@ func (w *Workflows) RetryWith(ctx context.Context, id string, opts RetryOptions)
 				"workflow %s needs process %s, which the config lacks and no live host runs: retry it with the new name (--process, or process)", model.Quote(id), c.From)
 		}
 	}
+	if err != nil {
+		return err
+	}
+	return w.retry(ctx, h, c, opts.KeepCheckpoint)
+}
+
+func (w *Workflows) retry(ctx context.Context, h *model.Header, c model.Command, keepsCheckpoints bool) error {
+	failed, err := w.Read.failedSteps(ctx, h)
 	var kept checkpoints
-	if err == nil && opts.KeepCheckpoint {
-		kept, err = w.Read.readCheckpoints(ctx, h)
+	if err == nil && keepsCheckpoints {
+		kept, err = w.Read.readCheckpoints(ctx, failed)
 	}
 	if err == nil {
 		_, err = w.control(ctx, h, c, kept)
+	}
+	if err == nil {
+		w.removeDeadLetters(ctx, h, failed)
 	}
 	return err
 }
