@@ -7,7 +7,6 @@ import (
 
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
-	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // rosterTimeout bounds the wait for a state store that hangs.
@@ -15,14 +14,14 @@ const rosterTimeout = 3 * time.Second
 
 // ProcessesInUse returns the enabled processes, and the disabled ones that a live host is known to run.
 // The broker of any other process may not exist.
-func ProcessesInUse(ctx context.Context, s *wiring.Service) []*config.Process {
-	all := slices.Clone(s.Config().Processes)
+func ProcessesInUse(ctx context.Context, cfg *config.Config, hosts *fleet.Feature) []*config.Process {
+	all := slices.Clone(cfg.Processes)
 	if !slices.ContainsFunc(all, func(p *config.Process) bool { return !p.Enabled }) {
 		return all
 	}
 	ctx, cancel := context.WithTimeout(ctx, rosterTimeout)
 	defer cancel()
-	workers, _ := s.Fleet.ReadWorkers(ctx)
+	workers, _ := hosts.ReadWorkers(ctx)
 	return slices.DeleteFunc(all, func(p *config.Process) bool {
 		isRun := slices.ContainsFunc(workers, func(w fleet.Worker) bool { return w.Process == p.Name })
 		return !p.Enabled && !isRun

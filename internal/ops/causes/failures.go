@@ -92,7 +92,7 @@ func Failures(ctx context.Context, s *wiring.Service, q FailureQuery, limiter Sc
 	q.Timeout = cmp.Or(q.Timeout, DefaultFailureTimeout)
 	names := slices.Clone(q.Processes)
 	if len(names) == 0 {
-		picked := ops.ProcessesInUse(ctx, s)
+		picked := ops.ProcessesInUse(ctx, s.Config(), s.Fleet)
 		if len(picked) == 0 {
 			picked = s.Config().Processes
 		}

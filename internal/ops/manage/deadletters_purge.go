@@ -2,18 +2,18 @@ package manage
 
 import (
 	"context"
+	"log/slog"
 
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // purging is a store whose removals take the path of an erasure.
 type purging struct {
 	deadletter.Store
-	service *wiring.Service
-	path    *host.Path
+	log  *slog.Logger
+	path *host.Path
 
 	keepsRecords bool
 	// isLenient lets the purge go on without the features after an error, because what they store expires by itself.
@@ -22,7 +22,7 @@ type purging struct {
 
 func (d *DeadLetters) purge(ctx context.Context, p purging, filter deadletter.Filter, opts deadops.PurgeOptions) (purged int, err error) {
 	p.Store = d.Store
-	p.service = d.service
+	p.log = d.service.Logger()
 	change := host.Change{Kind: host.Erase, Place: host.InDeadLetters, Process: d.Process.Name, KeepsRecords: p.keepsRecords}
 	err = d.service.Features.Change(ctx, change, func(path *host.Path) (err error) {
 		p.path = path
@@ -65,7 +65,7 @@ func (p purgingPage) Remove(ctx context.Context, entries []*deadletter.Entry) (i
 	}
 	if err != nil {
 		p.hasGivenUp = true
-		p.service.Logger().Warn("tracking.purge_not_recorded", "error", host.Masked(err))
+		p.log.Warn("tracking.purge_not_recorded", "error", host.Masked(err))
 	}
 	removed, err := p.Page.Remove(ctx, entries)
 	if err != nil {

@@ -69,7 +69,7 @@ func Overview(ctx context.Context, s *wiring.Service, names []string) (all []Pro
 		picked = append(picked, process)
 	}
 	if len(names) == 0 {
-		picked = ops.ProcessesInUse(ctx, s)
+		picked = ops.ProcessesInUse(ctx, s.Config(), s.Fleet)
 	}
 	if len(picked) == 0 && s.Config().Path == "" {
 		return nil, host.Errorf(host.ErrInvalid, "name a queue, because a client without a config file knows none")

@@ -10,7 +10,6 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/idempotency"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport"
 )
@@ -27,14 +26,14 @@ func CountRewind(ctx context.Context, connections *host.Connections, name string
 
 // Rewind makes the finished records of a process from a time on run again. It frees their idempotency keys
 // before it moves the position, so that an interrupted call can be repeated.
-func Rewind(ctx context.Context, s *wiring.Service, name string, to time.Time) (int64, error) {
+func Rewind(ctx context.Context, s *host.Roles, keys *idempotency.Feature, name string, to time.Time) (int64, error) {
 	process, log, err := host.DriverAs[brokerops.Log](s.Connections, name, "rewind")
 	if err != nil {
 		return 0, err
 	}
 	var freeKeys func([]transport.StoredJob) error
 	if s.StateConfig().State != nil {
-		freeKeys = func(batch []transport.StoredJob) error { return freeKeysOf(ctx, s.Idempotency, process, batch) }
+		freeKeys = func(batch []transport.StoredJob) error { return freeKeysOf(ctx, keys, process, batch) }
 	}
 	count, err := log.Rewind(ctx, s.Binding(process), to, freeKeys)
 	return count, conflictIfInUse(err)

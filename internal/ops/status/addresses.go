@@ -11,7 +11,6 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/addresses"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // previousAddresses finds the jobs that wait at a previous address of their process.
@@ -23,7 +22,7 @@ func previousAddresses(ctx context.Context, f *facts) (problems []Problem, unkno
 	errs := make([]error, len(found))
 	for i, process := range f.config.Processes {
 		if len(f.onlyProcesses) == 0 || f.covers(process) {
-			checking.Go(func() { found[i], errs[i] = jobsLeftBehind(ctx, f.service, process) })
+			checking.Go(func() { found[i], errs[i] = jobsLeftBehind(ctx, f.service.Addresses, process) })
 		}
 	}
 	checking.Wait()
@@ -38,9 +37,8 @@ func previousAddresses(ctx context.Context, f *facts) (problems []Problem, unkno
 	return problems, cmp.Or(errs...)
 }
 
-func jobsLeftBehind(ctx context.Context, service *wiring.Service, process *config.Process) (problems []Problem, _ error) {
-	s := service
-	all, err := s.Addresses.Previous(ctx, process)
+func jobsLeftBehind(ctx context.Context, book *addresses.Book, process *config.Process) (problems []Problem, _ error) {
+	all, err := book.Previous(ctx, process)
 	for _, old := range all {
 		if old.IsServed {
 			continue
@@ -57,7 +55,7 @@ func jobsLeftBehind(ctx context.Context, service *wiring.Service, process *confi
 		problem.key = process.Name + ":" + old.Address.String()
 		problems = append(problems, problem)
 	}
-	problems = append(problems, splitSubscribers(ctx, s.Addresses, process)...)
+	problems = append(problems, splitSubscribers(ctx, book, process)...)
 	return problems, err
 }
 

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/connlimit"
 	"github.com/goconsumer/consumer/internal/base/writeerr"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
@@ -23,10 +24,18 @@ const noConnectionLeft = " has no connection left"
 
 var errPoolFull = errors.New("has no free connection")
 
-// silentDatabase can tell why it does not answer.
+// silentDatabase can tell why it does not answer, or takes no writes.
 type silentDatabase interface {
 	FullPool(context.Context) string
 	LacksStandby(context.Context) bool
+	TableLock(context.Context) string
+}
+
+func silentDatabaseOf(driver core.Driver) (database silentDatabase, canTell bool) {
+	if server, ok := driver.(host.SQLDriver); ok {
+		database, canTell = server.StoreDB().(silentDatabase)
+	}
+	return database, canTell
 }
 
 // diagnose replaces the error of a server that has not answered, if a new connection shows the cause.
@@ -41,12 +50,8 @@ func diagnose(ctx context.Context, connections *host.Connections, transport stri
 	if meter := connlimit.MeterOf(driver); meter != nil && !errors.Is(cause, context.DeadlineExceeded) && !errors.Is(cause, os.ErrDeadlineExceeded) {
 		return cmp.Or(meter.Refusal(ctx), cause)
 	}
-	server, isSQL := driver.(host.SQLDriver)
-	if !isSQL {
-		return cause
-	}
-	database, ok := server.StoreDB().(silentDatabase)
-	if !ok {
+	database, canTell := silentDatabaseOf(driver)
+	if !canTell {
 		return cause
 	}
 	if pool := database.FullPool(ctx); pool != "" {

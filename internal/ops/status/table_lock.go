@@ -22,12 +22,8 @@ func isTableLock(err error) bool {
 // tableLock returns nil unless another session has locked one of the tables of a transport.
 func tableLock(ctx context.Context, connections *host.Connections, transport string) error {
 	driver, _ := connections.CurrentDriver(transport) // Without a driver there is no table.
-	server, isSQL := driver.(host.SQLDriver)
-	if !isSQL {
-		return nil
-	}
-	database, ok := server.StoreDB().(interface{ TableLock(context.Context) string })
-	if !ok {
+	database, canTell := silentDatabaseOf(driver)
+	if !canTell {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, poolProbeTimeout)

@@ -118,7 +118,7 @@ func OpenProcessesAndTopics(p *Program, names []string) (_ *wiring.Service, pick
 func (p *Program) OpenProcessesInUse(ctx context.Context, names []string) (*wiring.Service, []*config.Process, error) {
 	service, picked, err := p.OpenProcesses(names)
 	if err == nil && names == nil {
-		picked = ops.ProcessesInUse(ctx, service)
+		picked = ops.ProcessesInUse(ctx, service.Config(), service.Fleet)
 	}
 	return service, picked, err
 }

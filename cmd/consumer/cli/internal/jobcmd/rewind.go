@@ -55,7 +55,7 @@ The command shows their number and asks for confirmation. Stop the workers of th
 			if err != nil {
 				return err
 			}
-			result.Records, err = queueops.Rewind(cmd.Context(), service, process.Name, to)
+			result.Records, err = queueops.Rewind(cmd.Context(), service.Roles, service.Idempotency, process.Name, to)
 		}
 		if err != nil {
 			return app.BrokerError(err)
