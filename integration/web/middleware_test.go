@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/integration/internal/webtest"
 )
 
@@ -50,4 +51,19 @@ func TestAResponseToAClientThatIsGoneHasOneStatus(t *testing.T) {
 			}
 		}).Send("GET /api/v1/info", "").Body.Close()
 	}
+}
+
+// The reply of this route is a list of texts, so its shape has no place for an error.
+func TestAnErrorForSupportHasOneStatus(t *testing.T) {
+	t.Parallel()
+	site := webtest.CustomerSite(t, e2e.Open(t, "Redis"), webtest.OrderedQueues, "")
+	site.Behind(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+		ctx, cancel := context.WithCancel(r.Context())
+		cancel()
+		client := &goneClient{ResponseWriter: w, onWrite: func() {}}
+		next.ServeHTTP(client, r.WithContext(ctx))
+		if len(client.statuses) != 1 || client.statuses[0] < http.StatusInternalServerError {
+			t.Errorf("the statuses are %v, want that of one error", client.statuses)
+		}
+	}).As("support").Send("GET /api/v1/job-types", "").Body.Close()
 }

@@ -118,7 +118,11 @@ func (r visibleReply) MarshalJSON() ([]byte, error) {
 
 // applySupportView is the last step of every reply that huma encodes.
 func applySupportView(call huma.Context, _ string, body any) (any, error) {
-	return supportViewOf(call.Context()).visible(body), nil
+	view := supportViewOf(call.Context())
+	if _, isError := body.(error); isError && view != nil { // It has no shape, and plainErrors replaces it.
+		return struct{}{}, nil
+	}
+	return view.visible(body), nil
 }
 
 // plainErrors replaces the body of every error, because an error of a store or a decoder can quote a job.
