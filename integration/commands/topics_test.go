@@ -32,9 +32,11 @@ func TestCommandsCoverTheTopicsOfAServiceThatOnlyPublishes(t *testing.T) {
 		l.Expect("topology apply --process=events", 0, "created")
 		l.Expect("topology diff", 0, b.Queue("events"))
 		l.Expect("doctor --process=events", 0, b.Queue("events")+" exists")
-		if problems := problemsOf(l); strings.Contains(problems, "unavailable") {
-			t.Errorf("status says %s", problems)
-		}
+		l.Append("state: {store: memory}\nschedules: {tick: {every: 1h, process: events, type: play}}\nadmin: {listen: '" + e2e.FreeAddress(t) + "'}\n")
+		host := l.Start(e2e.Worker, nil, "run", "--all")
+		host.AdminAddr()
+		l.Expect("status", 0)
+		host.Stop(time.Minute)
 		scheme, _, _ := strings.Cut(b.URL(), ":")
 		l.Edit(b.URL(), scheme+"://"+e2e.FreeAddress(t))
 		l.Expect("status -o json", 1, "broker_down", "the broker of topic events is unavailable")

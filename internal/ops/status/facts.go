@@ -85,9 +85,9 @@ func newFacts(ctx context.Context, s *wiring.Service, sample Sampler) *facts {
 	return f
 }
 
-// isOwn is false for the process of another application that shares the store.
+// isOwn is false for the process or topic of another application that shares the store.
 func (f *facts) isOwn(process string) bool {
-	return len(f.config.Processes) == 0 || f.config.Process(process) != nil
+	return len(f.config.Processes)+len(f.config.Topics) == 0 || f.config.Destination(process) != nil
 }
 
 // covers reports whether the check reads the broker of a process, whether or not a host runs it.

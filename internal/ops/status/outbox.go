@@ -53,9 +53,10 @@ func outboxProblem(f *facts, name string, backlog outbox.Backlog) Problem {
 	}
 	patience := config.DefaultBacklogWarning
 	problem.Remedy = "this config has no such process: add it, or correct the process column of consumer_outbox"
-	process := f.config.Process(name)
-	if process != nil {
+	if process := f.config.Process(name); process != nil {
 		patience = process.BacklogWarning
+	}
+	if f.config.Destination(name) != nil {
 		problem.Remedy = "start a host, or look for outbox errors in the log of one"
 	}
 	switch {
