@@ -35,7 +35,7 @@ func TestCommandsCoverTheTopicsOfAServiceThatOnlyPublishes(t *testing.T) {
 		l.Append("state: {store: memory}\nschedules: {tick: {every: 1h, process: events, type: play}}\nadmin: {listen: '" + e2e.FreeAddress(t) + "'}\n")
 		host := l.Start(e2e.Worker, nil, "run", "--all")
 		host.AdminAddr()
-		l.Expect("status", 0)
+		l.Expect("status --ignore=host_lost,process_failing,config_differs", 0) // Those need a shared store.
 		host.Stop(time.Minute)
 		scheme, _, _ := strings.Cut(b.URL(), ":")
 		l.Edit(b.URL(), scheme+"://"+e2e.FreeAddress(t))

@@ -84,7 +84,7 @@ func notCounted(queues []queue) error {
 
 // countedQueues returns the queues whose jobs are counted, and an error for the others.
 func (f *facts) countedQueues() (counted []queue, _ error) {
-	if len(f.config.Processes) == 0 {
+	if len(f.config.Processes) == 0 && !f.onlyPublishes() {
 		return nil, errors.New("this program has declared no queues")
 	}
 	var others []queue

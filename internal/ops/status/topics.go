@@ -30,6 +30,12 @@ func (f *facts) topics() []*config.Process {
 	return f.config.BrokerTopics()
 }
 
+// onlyPublishes reports whether the config has topics, and none of their subscribers.
+func (f *facts) onlyPublishes() bool {
+	hasSubscribers := func(topic *config.Process) bool { return len(topic.Topic.Processes) > 0 }
+	return len(f.config.Topics) > 0 && !slices.ContainsFunc(f.config.Topics, hasSubscribers)
+}
+
 // topicBrokersDown is brokersDown for the transports that have topics but no queue.
 func topicBrokersDown(ctx context.Context, f *facts) (problems []Problem, _ error) {
 	var probed []*config.Process
