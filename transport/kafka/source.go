@@ -47,6 +47,9 @@ func (d *Driver) OpenSource(ctx context.Context, b core.Binding, n core.Notices)
 	for _, warning := range info.Warnings {
 		warnOfTopic(b, warning)
 	}
+	if shared, isShared := inspect.FindSharedGroup(ctx, cfg, adm); isShared {
+		warnOfTopic(b, shared.Message+"; "+shared.Consequence+": "+shared.Fix)
+	}
 	prepare, open := group.SetSessionTimeout, group.Open
 	if cfg.Share {
 		prepare, open = share.Prepare, share.Open

@@ -177,6 +177,29 @@ func TestSubscriberWithANewNameAndQueueIsRefused(t *testing.T) {
 	}
 }
 
+func TestSubscriberInTheGroupOfAnotherIsWarned(t *testing.T) {
+	t.Parallel()
+	const warning = "also has the workers of another queue"
+	billing, mail := testqueue.New(t, 1, kafka.Options{}), testqueue.New(t, 1, kafka.Options{})
+	billing.Subscribed = []core.Binding{eventsOf(billing, kafka.Options{})}
+	mail.Subscribed = billing.Subscribed
+	mail.Options.Group = billing.Options.Group
+	billing.Open()
+	isReported := func(q *testqueue.Queue) bool {
+		findings, err := billing.LastDriver.Diagnose(t.Context(), q.Binding())
+		testenv.Must(t, err)
+		return strings.Contains(fmt.Sprint(findings), warning)
+	}
+	testqueue.Eventually(t, "the doctor warns", func() bool { return isReported(mail) })
+	if isReported(billing) {
+		t.Error("the doctor warns of the process's own workers")
+	}
+	mail.Open()
+	if !mail.Logs.Has(warning) {
+		t.Errorf("the log is %s", mail.Logs)
+	}
+}
+
 func TestStoredAddressOfASubscriberKeepsItsTopics(t *testing.T) {
 	d, err := kafka.Open("kafka://localhost", kafka.Options{})
 	testenv.Must(t, err)

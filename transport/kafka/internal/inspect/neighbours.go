@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -23,6 +24,9 @@ func diagnoseNeighbours(ctx context.Context, cfg *queue.Config, adm *cluster.Adm
 	if producer := cfg.ProducerAbove(existing); producer != "" {
 		findings = append(findings, ownprefix.UnderProducerFinding(cfg.Dead(), producer))
 	}
+	if shared, isShared := FindSharedGroup(ctx, cfg, adm); isShared {
+		findings = append(findings, shared)
+	}
 	lag, err := readLag(ctx, cfg, adm)
 	if err != nil { // The other checks report it.
 		return findings
@@ -36,6 +40,16 @@ func diagnoseNeighbours(ctx context.Context, cfg *queue.Config, adm *cluster.Adm
 		findings = append(findings, ownprefix.StrandedFinding(lag.retries, strings.Join(lag.retriesBehind, ", ")))
 	}
 	return findings
+}
+
+// FindSharedGroup finds a subscriber of another config in the same group, by the due topic that it reads. That is no
+// error, because a deploy that changes the queue looks the same.
+func FindSharedGroup(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) (_ transport.Finding, found bool) {
+	isOthersDue := func(topic string) bool { return strings.HasSuffix(topic, ".retry.due") && topic != cfg.Due() }
+	found = len(cfg.Subscribed) > 0 && countReaders(ctx, cfg, adm, isOthersDue) > 0 && countReaders(ctx, cfg, adm, cfg.Subscribes) > 0
+	return transport.Finding{Check: "subscribers", Severity: transport.SeverityWarning,
+		Message:     fmt.Sprintf("group %s also has the workers of another queue than %s", cfg.Group, cfg.Topic),
+		Consequence: "if they are another subscriber, each gets only some of the events", Fix: "give each subscriber its own kafka.group"}, found
 }
 
 // HasWorker reports whether a member of the group reads the due topic, as no other program's consumer does.
