@@ -2,6 +2,7 @@ package brokerops
 
 import (
 	"context"
+	"time"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/transport"
@@ -18,6 +19,9 @@ type Inserter interface {
 	// Unreviewed returns the positions of the selections that have a job. A request counts as a held job
 	// of its queue. It may notice either a moment late.
 	Unreviewed(ctx context.Context, selections []Selection) ([]int, error)
+	// AwaitUnreviewed returns once Unreviewed may have another answer. Unless the driver has come across a job, that
+	// takes at least pause.
+	AwaitUnreviewed(ctx context.Context, pause time.Duration)
 	// Review passes a bounded batch of selected jobs to review, the oldest first. Hosts take turns, so
 	// it does nothing while another one reviews the queue.
 	Review(ctx context.Context, s Selection, review func(Review) error) error

@@ -46,6 +46,8 @@ type Statement struct {
 
 	// lockWait is set by LimitLockWait.
 	lockWait time.Duration
+	// carrying is set by Carrier.Exec.
+	carrying string
 }
 
 // Row is the current row of a result.

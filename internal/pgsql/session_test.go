@@ -27,6 +27,7 @@ func TestSessions(t *testing.T) {
 			"a batch commits whole or not at all":  testWholeBatch,
 			"settings reach no other client":       testSettingsStayOurs,
 			"a call has few statements":            testStatementCount,
+			"a carrier applies the settings":       testCarrier,
 			"new statements share a round trip":    testPreparing,
 			"a timeout leaves the connection open": testLateReply,
 		} {
@@ -99,6 +100,31 @@ func testStatementCount(t *testing.T, server *testsql.Server) {
 	}
 	if got := [2]int64{ofRead, executed.Load()}; got != want {
 		t.Errorf("Read and Run have %v statements, want %v", got, want)
+	}
+}
+
+func testCarrier(t *testing.T, server *testsql.Server) {
+	db, proxy := openProxied(t, server)
+	executed := countSent(proxy, "E\x00\x00\x00\x09", "counted")
+	const settings = `current_setting('lock_timeout') || ' ' || current_setting('synchronous_commit') || ' ' ||
+		(SELECT count(*) FROM pg_locks WHERE pid = pg_backend_pid() AND locktype = 'advisory' AND objid <> 0)`
+	var during, after string
+	tx := pgsql.Begin(db)
+	defer tx.Close()
+	tx.CommitAsync()
+	carrier := pgsql.NewCarrier("SELECT "+settings+", $1::text WHERE {settings}", 1)
+	testenv.Must(t, tx.Commit(t.Context(), pgsql.LimitLockWait(time.Second), carrier.Exec("counted").Into(&during, nil)))
+	tx.Close()
+	want := int64(1)
+	if server.Kind == testsql.PgBouncer {
+		want = 4
+	}
+	if during != "1s off 1" || executed.Load() != want {
+		t.Errorf("got the lock timeout, durability and marks %q in %d statements, want %d", during, executed.Load(), want)
+	}
+	testenv.Must(t, pgsql.RunBare(t.Context(), db, pgsql.Exec("SELECT "+settings).Into(&after)))
+	if after != "0 on 0" {
+		t.Errorf("the session is left with %q", after)
 	}
 }
 

@@ -15,13 +15,15 @@ var planSettings = []struct{ name, value string }{
 	{"enable_seqscan", "off"}, {"enable_bitmapscan", "off"}, {"enable_sort", "off"}, {"jit", "off"}, {"plan_cache_mode", "force_generic_plan"},
 }
 
-// limitTransaction lasts for one transaction, so it is safe behind a pooler and on an application's pool.
-// Its shared lock blocks nobody, and marks the transaction for silent_sessions.sql.
-const limitTransaction = `SELECT set_config('statement_timeout', $1, true), set_config('idle_in_transaction_session_timeout', $2, true),
-	CASE WHEN $3 THEN set_config('synchronous_commit', 'off', true)
+// limits last for one transaction, so they are safe behind a pooler and on an application's pool.
+// Their shared lock blocks nobody, and marks the transaction for silent_sessions.sql.
+const limits = `set_config('statement_timeout', $%d, true), set_config('idle_in_transaction_session_timeout', $%d, true),
+	CASE WHEN $%d THEN set_config('synchronous_commit', 'off', true)
 		WHEN current_setting('synchronous_commit') = 'off' THEN set_config('synchronous_commit', 'on', true) END,
-	pg_try_advisory_xact_lock_shared($4::int, (date_part('epoch', now())::bigint % 2147483647)::int),
-	CASE WHEN $5::text <> '0' THEN set_config('lock_timeout', $5, true) END`
+	pg_try_advisory_xact_lock_shared($%d::int, (date_part('epoch', now())::bigint %% 2147483647)::int),
+	CASE WHEN $%d::text <> '0' THEN set_config('lock_timeout', $%[5]d, true) END`
+
+var limitTransaction = "SELECT " + limitsFrom(1)
 
 // Row-level security skips rows in silence, so a full queue would look empty and an outcome would look stale. With
 // row_security off, the server refuses each statement that a policy would affect. It grants nothing.

@@ -111,7 +111,7 @@ func (tx *Tx) Send(ctx context.Context, statements ...Statement) error {
 	}
 	tx.Queue(statements...)
 	if !tx.isOpen {
-		tx.prependSettings(ctx)
+		tx.prependSettings(tx.takeSettings(ctx))
 		tx.queued = slices.Insert(tx.queued, 0, begin)
 		tx.isOpen = true
 	}
@@ -150,7 +150,12 @@ func (tx *Tx) Commit(ctx context.Context, statements ...Statement) error {
 		return tx.Send(ctx, commit)
 	}
 	// The server makes one transaction of a batch, and this session has the right isolation level.
-	tx.prependSettings(ctx)
+	settings := tx.takeSettings(ctx)
+	if len(tx.queued) > 0 && tx.queued[0].carrying != "" {
+		tx.carry(settings)
+	} else {
+		tx.prependSettings(settings)
+	}
 	return tx.flush(ctx)
 }
 
@@ -172,24 +177,45 @@ func (tx *Tx) flush(ctx context.Context) error {
 	return Explain(tx.conn.Send(ctx, batch))
 }
 
-func (tx *Tx) prependSettings(ctx context.Context) {
-	timeout := timeoutOf(ctx)
-	silence := cmp.Or(tx.silence, min(timeout, defaultSilence))
-	idle := silence
+// settings are the values of limits.
+type settings struct {
+	timeout, idle, silence, lockWait time.Duration
+	async                            bool
+}
+
+func (s settings) args() []any {
+	return []any{milliseconds(s.timeout), milliseconds(s.idle), s.async, markOf(s.silence), milliseconds(s.lockWait)}
+}
+
+// takeSettings removes a leading LimitLockWait from the batch.
+func (tx *Tx) takeSettings(ctx context.Context) settings {
+	s := settings{timeout: timeoutOf(ctx), async: tx.async}
+	s.silence = cmp.Or(tx.silence, min(s.timeout, defaultSilence))
+	s.idle = s.silence
 	if tx.yields {
-		idle = min(timeout, defaultSilence)
+		s.idle = min(s.timeout, defaultSilence)
 	}
-	var lockWait time.Duration
 	if len(tx.queued) > 0 && tx.queued[0].lockWait > 0 {
-		lockWait = tx.queued[0].lockWait
+		s.lockWait = tx.queued[0].lockWait
 		tx.queued = tx.queued[1:]
 	}
+	return s
+}
+
+func (tx *Tx) prependSettings(s settings) {
 	sql := tuneTransaction
 	if tx.conn.IsTuned() {
 		sql = limitTransaction
 	}
-	settings := Exec(sql, milliseconds(timeout), milliseconds(idle), tx.async, markOf(silence), milliseconds(lockWait))
-	tx.queued = slices.Insert(tx.queued, 0, settings)
+	tx.queued = slices.Insert(tx.queued, 0, Exec(sql, s.args()...))
+}
+
+// carry adds the settings to the first statement. The timeout comes too late for that one, so it limits its waits for rows instead.
+func (tx *Tx) carry(s settings) {
+	s.lockWait = cmp.Or(s.lockWait, s.timeout)
+	first := &tx.queued[0]
+	first.SQL = first.carrying
+	first.Args = slices.Concat(first.Args, s.args())
 }
 
 // Close rolls back unless the transaction is committed, and frees its connection.

@@ -46,9 +46,9 @@ type reportRow struct {
 var reportRows = table.New[reportRow]("consumer_reports")
 
 // upsertReport spares a read of the clock, and the round trip for it.
-const upsertReport = `INSERT INTO {schema}.consumer_reports (kind, name, owner, report, written_at, expires_at)
-	VALUES ($1, $2, $3, $4, now(), now() + $5::interval)
-	ON CONFLICT (kind, name, owner) DO UPDATE SET report = excluded.report, written_at = excluded.written_at, expires_at = excluded.expires_at`
+var upsertReport = pgsql.NewCarrier(`INSERT INTO {schema}.consumer_reports (kind, name, owner, report, written_at, expires_at)
+	SELECT $1::text, $2::text, $3::text, $4::text, now(), now() + $5::interval WHERE {settings}
+	ON CONFLICT (kind, name, owner) DO UPDATE SET report = excluded.report, written_at = excluded.written_at, expires_at = excluded.expires_at`, 5)
 
 // WriteReport replaces the report of an owner. A lifetime of 0 deletes it.
 func (s *Store) WriteReport(ctx context.Context, topic Topic, owner string, lifetime time.Duration, value any) error {
@@ -65,7 +65,7 @@ func (s *Store) WriteReport(ctx context.Context, topic Topic, owner string, life
 	return s.Update(ctx, func(tx *table.Tx) {
 		tx.CommitAsync()
 		if tx.HasSQL() {
-			tx.Queue(pgsql.Exec(upsertReport, pgsql.Text(topic.Kind), pgsql.Text(topic.Name), pgsql.Text(owner), pgsql.Text(string(text)), lifetime))
+			tx.Queue(upsertReport.Exec(pgsql.Text(topic.Kind), pgsql.Text(topic.Name), pgsql.Text(owner), pgsql.Text(string(text)), lifetime))
 			return
 		}
 		now := tx.Now()

@@ -129,7 +129,7 @@ func (d *drain) pass(ctx context.Context, sql string) (moved bool, err error) {
 // recover requeues the jobs of crashed workers, as far as no backlog hides them.
 func (d *drain) recover(ctx context.Context) error {
 	queues := []string{d.binding.Queue}
-	statements := []pgsql.Statement{pgsql.Exec(lease.DeleteExpiredLeases, lease.Forever.Microseconds(), nil), pgsql.Exec(lease.RequeueOrphans, queues)}
+	statements := []pgsql.Statement{pgsql.Exec(lease.DeleteExpiredLeases, lease.Forever.Microseconds(), nil), lease.RequeueOrphans.Exec(queues)}
 	if d.binding.IsKeyed() {
 		statements = append(statements, pgsql.Exec(keytable.RecoverClaims, queues))
 	}

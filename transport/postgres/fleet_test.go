@@ -115,3 +115,33 @@ func TestAWorkerThatMeetsABurstCallsTheOthers(t *testing.T) {
 		await(t, "the worker calls for help", isCalled.Load)
 	})
 }
+
+func TestASingleWorkerClaimsOnceForEachJob(t *testing.T) {
+	onServers(t, []testsql.Kind{testsql.Postgres}, func(t *testing.T, f *fixture) {
+		const jobs = 20
+		var claims, finished atomic.Int64
+		d := f.openProxied(Options{Lease: time.Hour})
+		w := f.worker(d)
+		countClaims(d, w, &claims)
+		await(t, "a notification arrives", func() bool {
+			f.exec("SELECT pg_notify('consumer_jobs', $1)", f.binding.Queue)
+			return len(w.Woken) > 0
+		})
+		inBackground(t, func(ctx context.Context) {
+			for ctx.Err() == nil {
+				deliveries, _ := w.Receive(ctx, 16)
+				finished.Add(int64(len(w.results(done(deliveries...)...))))
+			}
+		})
+		for i := range int64(jobs) {
+			await(t, "the worker is idle", w.Idle.Load)
+			w.Cursor.Rewind() // The next rescan is due, as it is after a quiet moment.
+			f.insert("now()", "job")
+			await(t, "the job is finished", func() bool { return finished.Load() > i })
+		}
+		// A poll can find a job just before its notification arrives.
+		if n := claims.Load(); n < jobs || n >= 2*jobs {
+			t.Errorf("it has made %d claims for %d jobs", n, jobs)
+		}
+	})
+}

@@ -53,9 +53,9 @@ func TestPlansForAnEmptyTableStayFastBesideManyJobs(t *testing.T) {
 		queues, ids, claims := []string{f.binding.Queue, "empty"}, []int64{many + 1, many + 2}, []int64{1, 1}
 		dues, starts := jobtable.FromFront().Columns()
 		statements := map[string]pgsql.Statement{
-			"claim by time":     w.claimStatement(consume.ClaimByTime, jobtable.FromFront()),
-			"claim by priority": w.claimStatement(consume.ClaimByPriority, jobtable.FromFront()),
-			"delete":            pgsql.Exec(consume.DeleteDone, ids, claims),
+			"claim by time":     w.claimStatement(consume.ClaimByTime.SQL, jobtable.FromFront()),
+			"claim by priority": w.claimStatement(consume.ClaimByPriority.SQL, jobtable.FromFront()),
+			"delete":            consume.DeleteDone.Exec(ids, claims),
 			"retry":             pgsql.Exec(consume.RetryRow, ids[0], 1, []byte("next"), 0, 0),
 			"release":           pgsql.Exec(consume.ReleaseRow, ids[0], 1, []byte(nil), false),
 			"dead letter":       pgsql.Exec(consume.MoveToDeadLetters, ids[0], 1, "", "", "", "", []byte{}),
@@ -65,7 +65,7 @@ func TestPlansForAnEmptyTableStayFastBesideManyJobs(t *testing.T) {
 			"lock":              pgsql.Exec(consume.LockFreeRows, ids, claims),
 			"explain":           pgsql.Exec(consume.SelectFates, ids, claims),
 			"confirm":           pgsql.Exec(consume.SelectClaims, ids),
-			"recover":           pgsql.Exec(lease.RequeueOrphans, queues),
+			"recover":           lease.RequeueOrphans.Exec(queues),
 			"poll":              pgsql.Exec(consume.PollFromFront, []string{}, []string{}, queues, queues, 1000),
 			"count due":         pgsql.Exec(countDueJobs, f.binding.Queue, 100),
 			"count delayed":     pgsql.Exec(countDelayedJobs, f.binding.Queue, 100),
@@ -102,8 +102,8 @@ func TestAClaimSkipsTheJobsThatASnapshotKeeps(t *testing.T) {
 		f.begin().exec(`SELECT pg_current_xact_id()`)
 		f.exec(`DELETE FROM {schema}.consumer_jobs WHERE id <= $1`, 2*finished) // by other workers
 		w.receive(4)
-		fromCursor := f.pagesRead(w.driver, w.claimStatement(consume.ClaimByPriority, w.Cursor.After))
-		rescan := f.pagesRead(w.driver, w.claimStatement(consume.ClaimByPriority, jobtable.FromFront()))
+		fromCursor := f.pagesRead(w.driver, w.claimStatement(consume.ClaimByPriority.SQL, w.Cursor.After))
+		rescan := f.pagesRead(w.driver, w.claimStatement(consume.ClaimByPriority.SQL, jobtable.FromFront()))
 		if fromCursor > 60 || rescan < 300 {
 			t.Errorf("a claim reads %d pages from the cursor and %d from the front, want at most 60 and at least 300", fromCursor, rescan)
 		}

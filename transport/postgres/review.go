@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"context"
+	"time"
 
 	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/transport/postgres/internal/review"
@@ -17,6 +18,11 @@ func (d *Driver) Review(ctx context.Context, s brokerops.Selection, visit func(b
 // transaction of its own.
 func (d *Driver) Unreviewed(ctx context.Context, selections []brokerops.Selection) (positions []int, err error) {
 	return d.unreviewed.(*review.Search).Find(ctx, dbOf(d), selections)
+}
+
+// AwaitUnreviewed implements brokerops.Inserter.
+func (d *Driver) AwaitUnreviewed(ctx context.Context, pause time.Duration) {
+	d.unreviewed.(*review.Search).Await(ctx, pause)
 }
 
 // CarryOut implements brokerops.Inserter.

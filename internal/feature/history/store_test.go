@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/state"
+	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/internal/testenv/teststate"
 )
@@ -125,6 +126,31 @@ func TestConcurrentHostsLoseNoCountsAndShareOneClaim(t *testing.T) {
 		}
 		if n := claims.Load(); n < 1 || n > 1+int64(time.Since(start)/claimInterval) {
 			t.Errorf("%d hosts got the claim", n)
+		}
+	})
+}
+
+func TestAKnownWriterNeedsOneStatement(t *testing.T) {
+	t.Parallel()
+	teststate.Each(t, func(t *testing.T, store *state.Store) {
+		if !store.HasSQL() {
+			return
+		}
+		s := tables{store}
+		testenv.Must(t, s.add(t.Context(), "p", "known", oneJob(1, "a")))
+		for _, c := range []struct {
+			writer, jobType string
+			sequence        int64
+			want            bool
+		}{{"known", "a", 2, true}, {"known", "b", 3, true}, {"known", "b", 3, false}, {"new", "a", 4, false}} {
+			added, err := s.addAtOnce(t.Context(), "p", c.writer, oneJob(c.sequence, c.jobType))
+			if err != nil || added != c.want {
+				t.Errorf("%+v: got %v and %v", c, added, err)
+			}
+		}
+		got := readRange(t, store, 1, Query{ByType: true}, "p")
+		if got.Total.Completed != 3 || len(got.Types) != 2 {
+			t.Errorf("the total is %d, and by type %+v", got.Total.Completed, got.Types)
 		}
 	})
 }

@@ -31,6 +31,12 @@ type tables struct{ *state.Store }
 // add does not queue for the lock at the server. Every host writes each second, so one slow host would
 // keep a connection of all the others.
 func (s tables) add(ctx context.Context, process, writer string, w write) error {
+	if s.HasSQL() {
+		added, err := s.addAtOnce(ctx, process, writer, w)
+		if added || err != nil {
+			return err
+		}
+	}
 	for range lockTries {
 		added, err := state.Query(ctx, s.Store, func(tx *table.Tx) bool { return tryToAdd(tx, process, writer, w) })
 		if added || err != nil {

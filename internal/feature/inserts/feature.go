@@ -73,28 +73,32 @@ func (f *Feature) Attachment() host.Attachment {
 func (f *Feature) run(ctx context.Context) {
 	calls := newRetries(f.Logger())
 	pauses := backoff.Policy{First: minPause, Limit: maxPause}
-	for idleRounds := 1; ; idleRounds++ {
+	for idleRounds := 1; ctx.Err() == nil; idleRounds++ {
 		byTransport := map[string][]*config.Process{}
 		for _, p := range f.Config().Processes {
 			byTransport[p.Transport] = append(byTransport[p.Transport], p)
 		}
+		var drivers []brokerops.Inserter
 		for _, processes := range byTransport {
-			if f.follow(ctx, calls, processes) {
+			driver := f.Connections.InserterOf(processes[0])
+			if driver == nil {
+				continue
+			}
+			drivers = append(drivers, driver)
+			if f.follow(ctx, calls, driver, processes) {
 				idleRounds = 1
 			}
 		}
-		if !wait.Sleep(ctx, pauses.Step(idleRounds)) {
-			return
+		if len(drivers) == 1 { // This spares an idle host most rounds.
+			drivers[0].AwaitUnreviewed(ctx, pauses.Step(idleRounds))
+		} else {
+			wait.Sleep(ctx, pauses.Step(idleRounds))
 		}
 	}
 }
 
-// follow reviews one batch of each selection of some processes that share a transport.
-func (f *Feature) follow(ctx context.Context, calls *retries, processes []*config.Process) (busy bool) {
-	driver := f.Connections.InserterOf(processes[0])
-	if driver == nil {
-		return false
-	}
+// follow reviews one batch of each selection of some processes that share a driver.
+func (f *Feature) follow(ctx context.Context, calls *retries, driver brokerops.Inserter, processes []*config.Process) (busy bool) {
 	var selections []brokerops.Selection
 	for _, p := range processes {
 		selections = append(selections, brokerops.Selection{Binding: f.Binding(p), Held: true})

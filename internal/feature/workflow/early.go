@@ -13,8 +13,9 @@ import (
 // the outcome also admits that step, and the worker starts it without another call. The store counts
 // the step as running until the worker reports whether it has received it.
 
-// earlyWait is the longest time that a worker waits for a step that is admitted early.
-const earlyWait = 10 * time.Millisecond
+// earlyWait is the longest time that a worker waits for a step that is admitted early. It covers two commits
+// and a claim on PostgreSQL.
+const earlyWait = 50 * time.Millisecond
 
 // earlyAdmissions are those that the store has not been told the result of.
 type earlyAdmissions struct {
@@ -34,6 +35,9 @@ func (a earlyAdmission) expired() bool { return time.Since(a.asked) >= earlyWait
 func (d *driver) recordAndAdmit(ctx context.Context, st model.Store, process string, e model.Event) error {
 	owner := state.NewOwner()
 	effects, err := st.Record(ctx, process, []model.Event{e}, owner)
+	if err == nil && e.Kind == model.EventSucceeded {
+		d.early.forget(e.JobRef)
+	}
 	if effects.Early != nil {
 		d.early.add(*effects.Early, earlyAdmission{process: process, owner: owner, asked: effects.Began})
 		d.earlyReports.Wake()
@@ -60,6 +64,13 @@ func (a *earlyAdmissions) add(job model.JobRef, admission earlyAdmission) {
 		a.byJob = map[model.JobRef]earlyAdmission{}
 	}
 	a.byJob[job] = admission
+}
+
+// forget spares the report about a step that has ended.
+func (a *earlyAdmissions) forget(job model.JobRef) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	delete(a.byJob, job)
 }
 
 // use returns the owner name with which a delivery may start without a call. Each admission serves

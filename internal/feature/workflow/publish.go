@@ -20,7 +20,7 @@ const (
 	// publishRetry is the pause after a failed publish.
 	publishRetry = time.Second
 	// confirmDelay is how long confirmations are collected for one store call.
-	confirmDelay = 10 * time.Millisecond
+	confirmDelay = 50 * time.Millisecond
 	// maxUnconfirmed bounds the publishes that wait for that call.
 	maxUnconfirmed = 20_000
 )

@@ -60,7 +60,7 @@ func (s *Store) readEntries(ctx context.Context, ids []string) (snapshot, error)
 	known := emptySnapshot(ids)
 	var v version
 	query := pgsql.Exec(selectEntries, pgrecord.Names(ids))
-	err := pgsql.Run(ctx, s.db, readRows(query, known.entries, []any{&v.ctid, &v.xmin}, func(position int, slot int32) {
+	err := pgsql.Read(ctx, s.db, readRows(query, known.entries, []any{&v.ctid, &v.xmin}, func(position int, slot int32) {
 		if slot == 0 {
 			known.versions[position] = v
 		}
@@ -130,6 +130,7 @@ func (s *Store) Due(ctx context.Context, now time.Time, limit int) (ids []string
 	if err != nil || !hasWork {
 		return nil, err
 	}
+	s.needsTrim.Store(true)
 	hasMore, err := s.collect(ctx, pgsql.Column(&ids, claimDue, now, int64(limit), now.Add(claimTime)))
 	if err != nil {
 		return nil, err
@@ -140,17 +141,22 @@ func (s *Store) Due(ctx context.Context, now time.Time, limit int) (ids []string
 	return fromTexts(ids), nil
 }
 
+// collectAfter is the number of changes and their events that are worth a collection. Fewer wait for a reader of
+// events, or for the end of the bounds. Counts include them meanwhile.
+const collectAfter = 200
+
 // selectUpkeep is also true if the server has lost transactions, which collect must find out.
-const selectUpkeep = `SELECT (SELECT xid FROM {schema}.consumer_tracking_changes WHERE xid >= $1::text::xid8 ORDER BY xid LIMIT 1) IS NOT NULL
+const selectUpkeep = `SELECT (SELECT coalesce(sum(event_count + 1), 0) FROM (SELECT event_count FROM {schema}.consumer_tracking_changes
+		WHERE xid >= $1::text::xid8 ORDER BY xid LIMIT $3::bigint) oldest) >= $3
 	OR (SELECT sweep_at FROM {schema}.consumer_tracking_records WHERE sweep_at <= $2 ORDER BY sweep_at LIMIT 1) IS NOT NULL
 	OR pg_snapshot_xmin(pg_current_snapshot()) < $1::text::xid8`
 
-// hasUpkeep costs a host one read if there is nothing to do, or if another host has done it.
+// hasUpkeep costs a host one read if there is little to do, or if another host has done it.
 func (s *Store) hasUpkeep(ctx context.Context, now time.Time) (hasWork bool, err error) {
 	from := s.log.get()
-	if from.xid == 0 || s.needsTrim.Load() {
+	if from.xid == 0 {
 		return true, nil
 	}
-	err = pgsql.Read(ctx, s.db, pgsql.Exec(selectUpkeep, from.xidText(), now).Into(&hasWork))
+	err = pgsql.Read(ctx, s.db, pgsql.Exec(selectUpkeep, from.xidText(), now, int64(collectAfter)).Into(&hasWork))
 	return hasWork, err
 }

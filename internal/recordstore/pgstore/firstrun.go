@@ -20,6 +20,8 @@ import (
 //go:embed sql/first_runs.sql
 var firstRunsSQL string
 
+var firstRuns = pgsql.NewCarrier(firstRunsSQL, 17)
+
 // WriteFirstRuns implements recordstore.Database.
 func (s *Store) WriteFirstRuns(ctx context.Context, runs []recordstore.FirstRun, now time.Time) (refused []string, err error) {
 	isStored := make([]bool, len(runs))
@@ -64,7 +66,7 @@ func firstRunsStatement(runs []recordstore.FirstRun, now time.Time) pgsql.Statem
 	}
 	// All writers lock rows in one order.
 	slices.SortFunc(order, func(a, b int32) int { return cmp.Compare(runs[a].ID, runs[b].ID) })
-	return pgsql.Exec(firstRunsSQL, now, order,
+	return firstRuns.Exec(now, order,
 		arrayOf(runs, order, func(r *run) string { return pgrecord.Name(r.ID) }),
 		arrayOf(runs, order, func(r *run) string { return pgrecord.Name(r.Process) }),
 		arrayOf(runs, order, func(r *run) string { return pgrecord.Name(r.Type) }),

@@ -43,3 +43,8 @@ func (t Table[R]) Change(tx *Tx, sql string, args ...any) (rows []R) {
 	s.sendWithClock()
 	return rows
 }
+
+// LockKeys returns what a statement needs to take the advisory lock of Lock itself: its keys are $1::text::regclass::oid::int and $2::int.
+func (t Table[R]) LockKeys(tx *Tx, name string) (qualifiedTable string, number int32) {
+	return pgsql.Qualify(tx.session.(*postgresSession).schema, t.Name()), lockNumber(name)
+}

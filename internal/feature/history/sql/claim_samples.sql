@@ -3,7 +3,7 @@ INSERT INTO {schema}.consumer_history_samplers AS stored (process, claimed_at, e
 SELECT DISTINCT name COLLATE "C", now(), now() + $3::interval
 FROM unnest($1::text[]) name
 -- Most callers lose. This spares them the row lock, which is a write.
-WHERE NOT EXISTS (
+WHERE {settings} AND NOT EXISTS (
     SELECT FROM {schema}.consumer_history_samplers
     WHERE process = name AND claimed_at > now() - $2::interval AND claimed_at < now() + $2::interval)
 ORDER BY 1

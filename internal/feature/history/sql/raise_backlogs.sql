@@ -5,7 +5,7 @@ SELECT process, make_interval(secs => step), to_timestamp(start), ready, in_flig
 FROM unnest($1::text[], $2::bigint[], $3::bigint[], $4::bigint[], $5::bigint[]) sample (process, ready, in_flight, delayed, dead_letters),
     unnest($6::bigint[], $7::bigint[]) resolution (step, lifetime),
     LATERAL (SELECT floor(extract(epoch FROM now()))::bigint / step * step AS start) bucket
-WHERE greatest(ready, in_flight, delayed, dead_letters) >= 0
+WHERE {settings} AND greatest(ready, in_flight, delayed, dead_letters) >= 0
 ORDER BY process COLLATE "C", step
 ON CONFLICT (process, step, starts_at) DO UPDATE SET
     ready = greatest(stored.ready, excluded.ready),

@@ -82,6 +82,14 @@ func (b *background) addLoop(interval time.Duration, round func(context.Context)
 	b.loops = append(b.loops, loop)
 }
 
+// addFollowUp calls round once, an interval after a use. The round continues by noting a use itself.
+func (b *background) addFollowUp(interval time.Duration, round func(context.Context)) {
+	b.loops = append(b.loops, b.newTask(writer.Policy{Delay: interval}, func(ctx context.Context) error {
+		round(ctx)
+		return nil
+	}))
+}
+
 // keepAwake notes a use.
 func (b *background) keepAwake() {
 	b.usedAt.Store(time.Now().UnixMilli())

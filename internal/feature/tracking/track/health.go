@@ -36,6 +36,9 @@ func newHealth(store entryStore, log *slog.Logger) *health {
 
 func (h *health) isUp() bool { return !h.lookups.Down() && !h.writes.Down() }
 
+// needsProbes reports whether lookups must go on without jobs, to find out when the store has recovered.
+func (h *health) needsProbes() bool { return h.lookups.Down() || h.isSlow() }
+
 // checkInterval is a little less than the interval at which an idle engine checks its stages.
 const checkInterval = 1900 * time.Millisecond
 

@@ -104,6 +104,7 @@ func TestPostgresStore(t *testing.T) {
 				"AnyTextIsStored":                  testAnyTextIsStored,
 				"DueJobsGoToOneHost":               testDueJobsGoToOneHost,
 				"OldEventsAreDeleted":              testOldEventsAreDeleted,
+				"FewChangesAreNotCollected":        testFewChangesAreNotCollected,
 				"LateCommitIsNotMissed":            testLateCommitIsNotMissed,
 				"ColumnsAreTheTruth":               testColumnsAreTheTruth,
 				"ValuesKeepTheirBytes":             testValuesKeepTheirBytes,
@@ -245,6 +246,24 @@ func testDueJobsGoToOneHost(t *testing.T, db database) {
 		testenv.Must(t, err)
 		equal(t, "due ids", ids, step.want)
 	}
+}
+
+func testFewChangesAreNotCollected(t *testing.T, db database) {
+	f := withoutLoops(t, tracking.NewPostgresStore(db), tracking.Options{})
+	changesAfter := func(ids []string) int {
+		for _, id := range ids {
+			f.send(f.runOf(id, 1, core.OutcomeSuccess))
+		}
+		testenv.Must(t, errorOf(f.store.Due(f.ctx, time.Now(), 1)))
+		return int(db.count(t, "changes"))
+	}
+	ids := numbers(102)
+	equal(t, "changes after the first call", changesAfter(ids[:1]), 0)
+	equal(t, "changes after a further job", changesAfter(ids[1:2]), 1)
+	counts, err := f.Counts(f.ctx, "", "")
+	testenv.Must(t, err)
+	equal(t, "complete jobs", int(counts[tracking.StateComplete]), 2)
+	equal(t, "changes after many jobs", changesAfter(ids[2:]), 0)
 }
 
 func testOldEventsAreDeleted(t *testing.T, db database) {

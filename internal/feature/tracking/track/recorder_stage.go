@@ -40,7 +40,7 @@ func (h *hooks) deliveryOf(ticket *core.Ticket) jobrecord.Subject {
 
 // runsOf returns the runs of tickets, and registers those that are new.
 func (h *hooks) runsOf(tickets []*core.Ticket) []*run {
-	h.recorder.background.keepAwake()
+	defer h.recorder.background.keepAwake() // The watch that this starts must find the runs.
 	runs := make([]*run, len(tickets))
 	var added []*run
 	for i, ticket := range tickets {

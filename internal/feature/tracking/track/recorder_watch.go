@@ -25,7 +25,7 @@ func (rec *Recorder) watch(ctx context.Context) {
 		}
 	}
 	rec.mu.Unlock()
-	if len(ids) > 0 || rec.health.lookups.Down() || rec.health.isSlow() {
+	if len(ids) > 0 || rec.health.needsProbes() {
 		rec.background.keepAwake()
 		markers, _ := rec.health.lookUp(ctx, ids) // logged, and repeated at the next interval
 		rec.applyMarkers(markers, runs)

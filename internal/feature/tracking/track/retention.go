@@ -13,15 +13,16 @@ import (
 
 const (
 	maintenanceInterval = 500 * time.Millisecond
-	dueBatch            = 512
+	// dueInterval is the time between two rounds that call the store, unless a record expires in between.
+	dueInterval = 2 * maintenanceInterval
+	dueBatch    = 512
 
 	// A tracker that has written nothing for idleAfter sends fewer commands, which hosted plans bill.
-	idleAfter               = 5 * time.Second
-	idleMaintenanceInterval = 2 * maintenanceInterval
-	// It then looks for new processes, and at least so often for free memory.
-	idleCheckInterval = 8 * time.Second
-	// activeListInterval is how often a tracker that writes looks for new processes.
-	activeListInterval = idleCheckInterval / 4
+	idleAfter = 5 * time.Second
+	// A tracker checks the store's free memory at these intervals, or as soon as that could be used up.
+	activeCheckInterval, idleCheckInterval = 2 * time.Second, 8 * time.Second
+	// listInterval is how often it looks for new processes. While it writes, it does so five times within the retention.
+	listInterval = maxScanPause / 2
 	// fillRate is the assumed speed at which other programs fill the store, in bytes a second.
 	fillRate = 8 << 20
 )
@@ -53,18 +54,25 @@ type Retention struct {
 // expired, and expires old ones. After an error they are still due, so a later round handles them.
 func (rt *Retention) maintain(ctx context.Context) {
 	now := time.Now()
+	if rt.health.needsProbes() { // The watch may have ended before the lookup did.
+		rt.recorder.background.keepAwake()
+	}
 	if rt.space.wrote.Swap(false) {
 		rt.activeAt = now
 	}
 	active := now.Sub(rt.activeAt) < idleAfter
 	scanDue := rt.hasScanDue(now)
-	if !active && !scanDue && now.Sub(rt.ranAt) < idleMaintenanceInterval {
+	if !scanDue && now.Sub(rt.ranAt) < dueInterval {
 		return
 	}
 	rt.ranAt = now
 
 	untilFull := time.Duration(rt.space.headroom.Load()/fillRate) * time.Second
-	if active || now.Sub(rt.checkedAt) >= min(max(untilFull, 2*idleMaintenanceInterval), idleCheckInterval) {
+	checkPause := min(max(untilFull, activeCheckInterval), idleCheckInterval)
+	if active {
+		checkPause = min(untilFull, activeCheckInterval)
+	}
+	if now.Sub(rt.checkedAt) >= checkPause {
 		rt.checkedAt = now
 		rt.space.makeSpace(ctx)
 	}
@@ -75,11 +83,11 @@ func (rt *Retention) maintain(ctx context.Context) {
 	if err == nil {
 		rt.health.skipCheck(now)
 	}
-	listInterval := idleCheckInterval
+	listPause := listInterval
 	if active {
-		listInterval = min(activeListInterval, rt.rules.Retention(jobrecord.StateComplete))
+		listPause = min(listInterval, rt.rules.Retention(jobrecord.StateComplete)/5)
 	}
-	if err == nil && (scanDue || now.Sub(rt.listedAt) >= listInterval) {
+	if err == nil && (scanDue || now.Sub(rt.listedAt) >= listPause) {
 		rt.listedAt = now
 		rt.expireRecords(ctx, now)
 	}

@@ -69,7 +69,7 @@ func New(backend tracking.Store, options tracking.Options, host jobrecord.Host) 
 	}
 	actions := &Actions{store: store, options: options, rules: rules, host: host, recorder: recorder}
 
-	background.addLoop(watchInterval, recorder.watch)
+	background.addFollowUp(watchInterval, recorder.watch)
 	background.addLoop(maintenanceInterval, retention.maintain)
 	if indexer != nil {
 		background.addLoop(indexInterval, indexer.maintain)

@@ -22,6 +22,7 @@ func (t *tables) Record(ctx context.Context, process string, events []model.Even
 			}
 		}
 		if len(events) == 1 && events[0].Kind == model.EventSucceeded { // In a chain, the next step follows.
+			c.prefetchSteps(events[0].Run, 0, 0) // The parent of most steps.
 			jobRows.Load(c.tx, jobRow{Run: events[0].Run, Step: events[0].Index + 1})
 		}
 		for _, e := range events {

@@ -74,7 +74,9 @@ func (s sqlSets) countNeeds(run string, first, last int) {
 func (s sqlSets) notifyDependants(tasks []taskRow, limit int) (result notified) {
 	var runs, outcomes []string
 	var needs, afters, untils []int
+	mostEdges := 0
 	for _, task := range tasks {
+		mostEdges += max(task.Until-task.After, 0)
 		runs = append(runs, pgsql.Text(task.Run))
 		needs = append(needs, task.Step)
 		afters = append(afters, task.After)
@@ -82,7 +84,9 @@ func (s sqlSets) notifyDependants(tasks []taskRow, limit int) (result notified) 
 		outcomes = append(outcomes, string(task.Outcome))
 	}
 	unfinished := len(tasks) + 1 // The statement numbers the tasks from 1.
-	s.tx.Queue(pgsql.Exec(lastEdgeSQL, runs, needs, afters, untils, limit).Into(&unfinished, &result.stoppedAt))
+	if mostEdges >= limit {
+		s.tx.Queue(pgsql.Exec(lastEdgeSQL, runs, needs, afters, untils, limit).Into(&unfinished, &result.stoppedAt))
+	}
 	result.ready = stepRows.Change(s.tx, notifyDependantsSQL, runs, needs, afters, untils, outcomes, limit)
 	result.finished = unfinished - 1
 	return result

@@ -22,7 +22,7 @@ WITH written AS (
     -- The LIMIT forces one index lookup for each run. A join could read the whole table instead.
     LATERAL (SELECT ctid FROM {schema}.consumer_tracking_records WHERE id = run.id AND slot = 0 LIMIT 1) found
     -- IS TRUE leaves the ctid as the only way to find a row.
-    WHERE stored.ctid = found.ctid AND (
+    WHERE {settings} AND stored.ctid = found.ctid AND (
         stored.revision = run.revision AND stored.process = run.process AND stored.type = run.type
         -- The record is as its publisher has left it, or as the start of this very run has.
         AND stored.state = run.earlier_state AND coalesce(stored.attempts::text, '') = run.earlier_attempts

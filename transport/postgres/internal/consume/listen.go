@@ -3,6 +3,7 @@ package consume
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -62,12 +63,21 @@ func (s *Source) answer(needsAll bool) time.Duration {
 	} else if s.Idle.Load() {
 		delay := s.wakeOrder.ClaimDelay(0, s.options.Poll)
 		if delay > 0 {
+			s.group.watcher.standBack()
 			return delay
 		}
 	}
+	s.group.watcher.alertPolls.Store(quietPollsToRelax)
 	s.wake()
 	s.wakeIntake()
 	return followUpDelay
+}
+
+// standBack leaves the frequent polls to other hosts. It does not for keyed queues, whose turns come without a notification.
+func (w *watcher) standBack() {
+	if !slices.ContainsFunc(w.group.Sources.All(), func(s *Source) bool { return s.Keys != nil }) {
+		w.alertPolls.Store(0)
+	}
 }
 
 // callForHelp wakes all workers of the queues of some sources.

@@ -24,10 +24,11 @@ func TestWhoAnswersANotification(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			g := NewGroup(nil, nil, nil)
-			s := &Source{Binding: core.Binding{Queue: "q"}, options: Timing{Poll: poll}, Woken: make(chan struct{}, 1)}
+			s := &Source{group: g, Binding: core.Binding{Queue: "q"}, options: Timing{Poll: poll}, Woken: make(chan struct{}, 1)}
 			s.Idle.Store(true)
 			s.wakeOrder.SetPosition(c.position, 500, time.Unix(0, 0))
 			g.Sources.add(s)
+			g.watcher.alertPolls.Store(1)
 			began := time.Now()
 			g.watcher.notice(c.payload)
 			time.Sleep(time.Millisecond)
@@ -35,6 +36,10 @@ func TestWhoAnswersANotification(t *testing.T) {
 			<-g.watcher.requested.C
 			if isWoken := len(s.Woken) > 0; isWoken != c.isWoken || time.Since(began) != c.pollAfter {
 				t.Errorf("%s: woken = %v, with a poll after %s", name, isWoken, time.Since(began))
+			}
+			isBackup := c.payload == "q" && !c.isWoken
+			if isAlert := g.watcher.alertPolls.Load() > 0; isAlert == isBackup {
+				t.Errorf("%s: goes on with frequent polls = %v", name, isAlert)
 			}
 		})
 	}

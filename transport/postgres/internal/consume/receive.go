@@ -22,13 +22,13 @@ import (
 const claimGrace = time.Second
 
 // claimStatement ends its result with a row that has only the times at which the claim has begun and ended.
-func claimStatement(order string) string {
-	return `WITH claimed AS (UPDATE {schema}.consumer_jobs SET owner = $6, claim = $7
-		WHERE ctid = ANY (` + jobtable.NextRows(`due_at <= now() AND owner IS NULL`, order) + `)
+func claimStatement(order string) pgsql.Carrier {
+	return pgsql.NewCarrier(`WITH claimed AS (UPDATE {schema}.consumer_jobs SET owner = $6, claim = $7
+		WHERE {settings} AND ctid = ANY (`+jobtable.NextRows(`due_at <= now() AND owner IS NULL`, order)+`)
 			AND EXISTS (SELECT FROM {schema}.consumer_leases WHERE id = $6 AND NOT closed)
 			AND NOT EXISTS (SELECT FROM {schema}.consumer_paused_queues WHERE queue = $1)
-		RETURNING ` + jobtable.RowColumns + `)
-		SELECT *, NULL AS ended_at FROM claimed UNION ALL SELECT 0, now(), 0::smallint, false, false, 0, NULL, clock_timestamp()`
+		RETURNING `+jobtable.RowColumns+`)
+		SELECT *, NULL AS ended_at FROM claimed UNION ALL SELECT 0, now(), 0::smallint, false, false, 0, NULL, clock_timestamp()`, 7)
 }
 
 // These statements claim the jobs of a queue without keys.
@@ -42,8 +42,8 @@ func (s *Source) Receive(ctx context.Context, limit int) ([]*core.Delivery, erro
 	s.receiving.Lock()
 	defer s.receiving.Unlock()
 	defer s.Idle.Store(false)
-	// In a fleet, the next job is for the preferred workers, so a further claim would most likely be empty.
-	if s.hasEmptied && len(s.Woken) == 0 && s.wakeOrder.HasBackups() && s.group.watcher.isListening.Load() {
+	// A further claim would most likely be empty, and the next job comes with a notification.
+	if s.hasEmptied && len(s.Woken) == 0 && s.group.watcher.isListening.Load() {
 		s.awaitJobs(ctx, true)
 	}
 	for ctx.Err() == nil && s.fetching.Err() == nil {
@@ -125,8 +125,10 @@ func (s *Source) noteIdle() {
 	s.knowsOfBurst.Store(false)
 	s.Idle.Store(true)
 	wasActive := s.active.Swap(false)
-	if wasActive {
+	if s.hadLateJob.Swap(false) {
 		s.group.watcher.hurry()
+	} else if wasActive {
+		s.group.watcher.followUp(s)
 	}
 }
 
@@ -166,6 +168,8 @@ func (s *Source) take(ctx context.Context, l *lease.Lease, token int64, after jo
 		return nil, clock, err
 	}
 	slices.SortFunc(rows, jobtable.RunOrder(s.Binding.Priority))
+	isLate := func(r jobtable.Row) bool { return clock.Began.Sub(r.Due.Time) > minPause }
+	s.hadLateJob.CompareAndSwap(false, slices.ContainsFunc(rows, isLate))
 	s.Cursor.advance(rows, s.Binding.Priority, clock.Began)
 	return s.deliver(l, token, rows), clock, nil
 }
@@ -182,15 +186,16 @@ func (s *Source) beginClaim() *pgsql.Tx {
 func (s *Source) claimRows(ctx context.Context, l *lease.Lease, token int64, after jobtable.Starts, limit int) (rows []jobtable.Row, clock scan.ServerTime, err error) {
 	tx := s.beginClaim()
 	defer tx.Close()
-	sql := ClaimByTime
+	carrier := ClaimByTime
 	if s.Binding.Priority == core.PriorityLevels {
-		sql = ClaimByPriority
+		carrier = ClaimByPriority
 	}
 	dues, ids := after.Columns()
 	var r jobtable.Row
 	var endedAt pgtype.Timestamptz
 	columns := append(r.Columns(), &endedAt)
-	read := func(result pgsql.Row) error {
+	claim := carrier.Exec(s.Binding.Queue, dues, ids, limit, broker.MaxBatchBytes, l.ID, token)
+	claim.Each = func(result pgsql.Row) error {
 		r.Body = nil
 		err := result.Scan(columns...)
 		if endedAt.Valid {
@@ -200,7 +205,7 @@ func (s *Source) claimRows(ctx context.Context, l *lease.Lease, token int64, aft
 		}
 		return err
 	}
-	err = tx.Commit(ctx, broker.Query(read, sql, s.Binding.Queue, dues, ids, limit, broker.MaxBatchBytes, l.ID, token))
+	err = tx.Commit(ctx, claim)
 	return rows, clock, err
 }
 

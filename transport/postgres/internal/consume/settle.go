@@ -18,8 +18,6 @@ import (
 // Each statement changes a row only under the claim of its delivery, so a repeat changes nothing.
 // A requeued row keeps the claim, as evidence for such a repeat.
 const (
-	DeleteDone = `DELETE FROM {schema}.consumer_jobs WHERE ` + lease.IsClaimed + ` RETURNING id, claim, finished`
-
 	RetryRow = `UPDATE {schema}.consumer_jobs SET owner = NULL, crashes = 0, reviewed = true,
 			body = coalesce($3, body), direct = direct AND $3 IS NULL, priority = $4,
 			due_at = clock_timestamp() + $5::bigint * interval '1 microsecond'
@@ -31,6 +29,9 @@ const (
 
 	LockFreeRows = `SELECT id FROM {schema}.consumer_jobs WHERE ` + lease.IsClaimed + ` FOR UPDATE SKIP LOCKED`
 )
+
+// DeleteDone follows the same rule.
+var DeleteDone = pgsql.NewCarrier(`DELETE FROM {schema}.consumer_jobs WHERE {settings} AND `+lease.IsClaimed+` RETURNING id, claim, finished`, 2)
 
 // ErrRowLocked is the result of a settlement that another transaction holds up.
 var ErrRowLocked = errors.New("an open transaction has locked the job's row")
@@ -215,15 +216,16 @@ func deleteStatement(items []*settlement) pgsql.Statement {
 	var deleted key
 	var finished bool
 	columns := []any{&deleted.id, &deleted.claim, &finished}
-	ids, claims := lease.KeysOf(rowsOf(items))
-	return broker.Query(func(row pgsql.Row) error {
+	statement := DeleteDone.Exec(lease.KeysOf(rowsOf(items)))
+	statement.Each = func(row pgsql.Row) error {
 		err := row.Scan(columns...)
 		if err == nil {
 			byKey[deleted].changed = 1
 			byKey[deleted].wasFinished = finished
 		}
 		return err
-	}, DeleteDone, ids, claims)
+	}
+	return statement
 }
 
 // refuseLocked locks the rows that are free, and leaves the others out of the transaction.

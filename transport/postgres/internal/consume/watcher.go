@@ -19,13 +19,15 @@ import (
 //
 // A notification wakes the preferred sources at once. But there is none behind a pooler, for a job that becomes due, or
 // from a transaction that overlaps another one. So the watcher also polls, with one statement for all
-// queues: often after any sign of activity, and then less and less often.
+// queues: soon after any sign of activity, and then less and less often.
 type watcher struct {
 	group   *Group
 	db      *broker.Database
 	hurried chan struct{} // capacity 1
 	// isListening is set while notifications arrive.
 	isListening atomic.Bool
+	// alertPolls is the number of polls after which the watcher relaxes, unless there is further activity.
+	alertPolls atomic.Int64
 
 	mu sync.Mutex
 	// requested fires at requestedAt, unless that is zero.
@@ -39,7 +41,8 @@ type watcher struct {
 	scannedTo time.Time
 }
 
-// After quietPollsToRelax polls without any activity, a watcher that gets notifications polls less often.
+// After quietPollsToRelax polls without any activity, a watcher that gets notifications polls less often. So it does
+// as a backup, because the preferred workers of the latest notification poll for the whole fleet.
 const (
 	quietPollsToRelax = 50
 	relaxFactor       = 5
@@ -49,15 +52,27 @@ func newWatcher(g *Group) *watcher {
 	return &watcher{group: g, db: g.db, hurried: make(chan struct{}, 1), requested: time.NewTimer(lease.Forever)}
 }
 
-// hurry reports activity of this driver.
+// hurry starts a series of polls at doubling intervals.
 func (w *watcher) hurry() { notify.Wake(w.hurried) }
+
+// followUp is hurry for a source whose next jobs are likely to come with a notification. One poll then finds those of
+// the transactions that have overlapped the sender, and the next due time.
+func (w *watcher) followUp(s *Source) {
+	if s.Keys != nil || !w.isListening.Load() {
+		w.hurry()
+		return
+	}
+	w.alertPolls.Store(quietPollsToRelax)
+	w.pollWithin(minPause)
+}
 
 // announce wakes the sources of a queue that this driver has changed.
 func (w *watcher) announce(queue string) {
 	w.wakeSources(queue)
-	needsPoll := slices.ContainsFunc(w.group.Sources.All(), func(s *Source) bool { return s.Binding.Queue == queue && s.reliesOnPolls() })
-	if needsPoll {
-		w.hurry()
+	for _, s := range w.group.Sources.All() {
+		if s.Binding.Queue == queue && s.reliesOnPolls() {
+			w.followUp(s)
+		}
 	}
 }
 
@@ -80,7 +95,7 @@ func (w *watcher) forgetRequest() {
 	w.requested.Stop()
 }
 
-// reliesOnPolls is false for a source that goes on claiming by itself. It hurries the watcher once its queue is empty.
+// reliesOnPolls is false for a source that goes on claiming by itself. It asks for a poll once its queue is empty.
 func (s *Source) reliesOnPolls() bool { return s.Keys != nil || !s.active.Load() }
 
 func (w *watcher) wakeSources(queue string) {
@@ -101,6 +116,7 @@ func (w *watcher) run(ctx context.Context) {
 		case <-timer.C:
 		case <-w.hurried:
 			quietPolls = 0
+			w.alertPolls.Store(quietPollsToRelax)
 			wait.Sleep(ctx, minPause) // the woken source goes first
 		case <-w.requested.C:
 		case <-ctx.Done():
@@ -111,10 +127,11 @@ func (w *watcher) run(ctx context.Context) {
 		if len(sources) == 0 {
 			continue
 		}
-		longest := w.longestPause(sources, quietPolls)
+		longest := w.longestPause(sources)
 		w.group.unreviewed.ExpectSearchWithin(longest)
 		nextDue, err := w.poll(ctx, sources, longest)
 		quietPolls++
+		w.alertPolls.Add(-1)
 		next := backoff.Policy{First: minPause, Limit: longest}.Step(quietPolls)
 		if err != nil {
 			next = longest
@@ -122,19 +139,20 @@ func (w *watcher) run(ctx context.Context) {
 		if nextDue < next {
 			next = nextDue
 			quietPolls = 0 // more may follow, and another worker may take this one
+			w.alertPolls.Store(quietPollsToRelax)
 		}
 		timer.Reset(next)
 		wait.Sleep(ctx, w.budget.Pause()/2) // notifications still wake the sources
 	}
 }
 
-func (w *watcher) longestPause(sources []*Source, quietPolls int) time.Duration {
+func (w *watcher) longestPause(sources []*Source) time.Duration {
 	longest := lease.Forever
 	for _, s := range sources {
 		longest = min(longest, s.options.Poll)
 	}
 	isBusy := slices.ContainsFunc(sources, func(s *Source) bool { return s.active.Load() })
-	if quietPolls >= quietPollsToRelax && !isBusy && w.isListening.Load() {
+	if w.alertPolls.Load() <= 0 && !isBusy && w.isListening.Load() {
 		return max(longest, min(relaxFactor*longest, time.Second))
 	}
 	return longest

@@ -8,7 +8,7 @@ import (
 func TestOnlyAQuietWatcherThatListensPollsLessOften(t *testing.T) {
 	for _, c := range []struct {
 		poll, want  time.Duration
-		quietPolls  int
+		quietPolls  int64
 		isListening bool
 	}{
 		{poll: 200 * time.Millisecond, quietPolls: 50, isListening: true, want: time.Second},
@@ -19,9 +19,29 @@ func TestOnlyAQuietWatcherThatListensPollsLessOften(t *testing.T) {
 	} {
 		var w watcher
 		w.isListening.Store(c.isListening)
-		got := w.longestPause([]*Source{{options: Timing{Poll: c.poll}}}, c.quietPolls)
+		w.alertPolls.Store(quietPollsToRelax - c.quietPolls)
+		got := w.longestPause([]*Source{{options: Timing{Poll: c.poll}}})
 		if got != c.want {
 			t.Errorf("%+v: the pause is %s", c, got)
+		}
+	}
+}
+
+func TestOnlyALateJobStartsASeriesOfPollsWhileNotificationsArrive(t *testing.T) {
+	for _, c := range []struct{ isListening, isLate, wantsSeries bool }{
+		{isListening: true},
+		{isListening: true, isLate: true, wantsSeries: true},
+		{wantsSeries: true},
+	} {
+		s := &Source{group: NewGroup(nil, nil, nil)}
+		w := s.group.watcher
+		w.isListening.Store(c.isListening)
+		s.active.Store(true)
+		s.hadLateJob.Store(c.isLate)
+		s.noteIdle()
+		hasSeries, hasOnePoll := len(w.hurried) > 0, !w.requestedAt.IsZero()
+		if hasSeries != c.wantsSeries || hasOnePoll == c.wantsSeries {
+			t.Errorf("%+v: series = %v, one poll = %v", c, hasSeries, hasOnePoll)
 		}
 	}
 }

@@ -12,13 +12,16 @@ import (
 // form in a dump.
 const MaxBody = 256 << 20
 
+// MaxSmallBody is the size up to which a job takes little time to send.
+const MaxSmallBody = 64 << 10
+
 const insertJobs = `INSERT INTO {schema}.consumer_jobs (queue, body, priority, due_at, direct, reviewed)
 	SELECT $1, body, priority, clock_timestamp() + delay * interval '1 microsecond', false, true
 	FROM unnest($2::bytea[], $3::smallint[], $4::bigint[]) AS job (body, priority, delay)`
 
 // insertJob has no arrays, which for one row cost more than the insert.
-const insertJob = `INSERT INTO {schema}.consumer_jobs (queue, body, priority, due_at, direct, reviewed)
-	VALUES ($1, $2, $3, clock_timestamp() + $4::bigint * interval '1 microsecond', false, true)`
+var insertJob = pgsql.NewCarrier(`INSERT INTO {schema}.consumer_jobs (queue, body, priority, due_at, direct, reviewed)
+	SELECT $1::text, $2::bytea, $3::smallint, clock_timestamp() + $4::bigint * interval '1 microsecond', false, true WHERE {settings}`, 4)
 
 // BatchLen returns how many of the first messages make a batch. A large message is alone in its batch.
 func BatchLen(msgs []core.Message) int {
@@ -44,8 +47,9 @@ func CheckSize(body []byte) error {
 // InsertStatement adds messages to a queue without filing them under keys.
 func InsertStatement(queue string, msgs []core.Message) pgsql.Statement {
 	bodies, priorities, delays := ColumnsOf(msgs)
-	if len(msgs) == 1 {
-		return pgsql.Exec(insertJob, queue, bodies[0], priorities[0], delays[0])
+	// A large job takes long to send, so the silence that its transaction may keep must be set before.
+	if len(msgs) == 1 && len(bodies[0]) <= MaxSmallBody {
+		return insertJob.Exec(queue, bodies[0], priorities[0], delays[0])
 	}
 	return pgsql.Exec(insertJobs, queue, bodies, priorities, delays)
 }

@@ -37,9 +37,9 @@ const DeleteExpiredLeases = `DELETE FROM {schema}.consumer_leases WHERE ctid = A
 // Step 1 cannot mistake a live worker's row for an orphan, because a lease is committed before its
 // claims and never returns once it has ended. Step 3 requires the owner and the claim of step 1, so it
 // skips a row that was claimed again.
-const RequeueOrphans = `WITH orphan AS MATERIALIZED (
+var RequeueOrphans = pgsql.NewCarrier(`WITH orphan AS MATERIALIZED (
 		SELECT name, job.id, job.owner, job.claim, lease.id IS NULL AS crashed
-		FROM unnest($1::text[]) AS name CROSS JOIN ` + jobtable.EachLevel + `
+		FROM unnest($1::text[]) AS name CROSS JOIN `+jobtable.EachLevel+`
 		LEFT JOIN LATERAL (SELECT due_at, id FROM {schema}.consumer_jobs
 			WHERE queue = name AND priority = level AND due_at <= now() AND owner IS NULL
 			ORDER BY due_at, id OFFSET 99 LIMIT 1) horizon ON true
@@ -48,14 +48,14 @@ const RequeueOrphans = `WITH orphan AS MATERIALIZED (
 				AND (due_at, id) <= (coalesce(horizon.due_at, now()), coalesce(horizon.id, 9223372036854775807))
 			ORDER BY due_at, id OFFSET 0) job
 		LEFT JOIN LATERAL (SELECT * FROM {schema}.consumer_leases WHERE id = job.owner OFFSET 0) lease ON true
-		WHERE lease.id IS NULL OR lease.closed OR job.claim = ANY (lease.lost_claims)),
+		WHERE {settings} AND (lease.id IS NULL OR lease.closed OR job.claim = ANY (lease.lost_claims))),
 	locked AS MATERIALIZED (
 		SELECT job.ctid, orphan.* FROM orphan, LATERAL (SELECT ctid FROM {schema}.consumer_jobs
 			WHERE id = orphan.id AND owner = orphan.owner AND claim IS NOT DISTINCT FROM orphan.claim FOR UPDATE SKIP LOCKED) job),
 	requeued AS (
 		UPDATE {schema}.consumer_jobs SET owner = NULL, claim = NULL, crashes = crashes + (id IN (SELECT id FROM locked WHERE crashed))::int
 		WHERE ctid = ANY (ARRAY(SELECT ctid FROM locked)))
-	SELECT name, owner, crashed, count(*) FROM locked GROUP BY name, owner, crashed`
+	SELECT name, owner, crashed, count(*) FROM locked GROUP BY name, owner, crashed`, 1)
 
 // Orphans are the requeued jobs of one lease.
 type Orphans struct {
@@ -73,7 +73,7 @@ func RequeueAllOrphans(ctx context.Context, db pgsql.DB, queues, keyed []string,
 	if len(keyed) > 0 {
 		statements = append(statements, pgsql.Exec(keytable.RecoverClaims, keyed).Collect(&found, fields))
 	}
-	err := broker.Run(ctx, db, append(statements, pgsql.Exec(RequeueOrphans, queues).Collect(&found, fields))...)
+	err := broker.Run(ctx, db, append(statements, RequeueOrphans.Exec(queues).Collect(&found, fields))...)
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/pgsql"
+	"github.com/goconsumer/consumer/transport/postgres/internal/jobtable"
 )
 
 const (
@@ -20,7 +21,7 @@ const (
 	groupLockWait = 10 * time.Millisecond
 	// maxGroupCallers and maxGroupedBody bound a group to 4 MiB.
 	maxGroupCallers = 64
-	maxGroupedBody  = 64 << 10
+	maxGroupedBody  = jobtable.MaxSmallBody
 )
 
 // groupCommit lets concurrent callers share a transaction, and so its round trip and its write to disk.

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/base/notify"
 	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/transport/postgres/internal/broker"
@@ -53,6 +54,8 @@ type Search struct {
 	pause time.Duration
 	// The held jobs are searched apart, so that the dead rows of the others do not delay them.
 	held, others searchedJobs
+	// hasFound has the capacity 1. Use foundSignal.
+	hasFound chan struct{}
 }
 
 // searchedJobs is the state of the search for one kind of jobs.
@@ -82,12 +85,42 @@ func (s *Search) ExpectSearchWithin(pause time.Duration) {
 	s.pause = pause
 }
 
+// validity and foundSignal need mu.
+func (s *Search) validity() time.Duration {
+	return min(max(s.pause, shortestValidity), longestValidity) + validityMargin
+}
+
+func (s *Search) foundSignal() chan struct{} {
+	if s.hasFound == nil {
+		s.hasFound = make(chan struct{}, 1)
+	}
+	return s.hasFound
+}
+
+// Await returns when a poll has found jobs. Otherwise it returns once Find would search again, but not before pause.
+func (s *Search) Await(ctx context.Context, pause time.Duration) {
+	s.mu.Lock()
+	valid := s.validity() + validityMargin
+	left := valid
+	for _, jobs := range []*searchedJobs{&s.held, &s.others} {
+		if len(jobs.queues) > 0 {
+			left = min(left, valid-time.Since(jobs.searchedAt))
+		}
+	}
+	hasFound := s.foundSignal()
+	s.mu.Unlock()
+	select {
+	case <-hasFound:
+	case <-time.After(max(left, pause)):
+	case <-ctx.Done():
+	}
+}
+
 // want sets the selections to search for, and reports whether the latest results are too old.
 func (s *Search) want(selections []brokerops.Selection) (outdated bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.wantedAt = time.Now()
-	validity := min(max(s.pause, shortestValidity), longestValidity) + validityMargin
 	for _, held := range []bool{true, false} {
 		var queues []string
 		for _, selection := range selections {
@@ -99,7 +132,7 @@ func (s *Search) want(selections []brokerops.Selection) (outdated bool) {
 		if !slices.Equal(queues, jobs.queues) {
 			*jobs = searchedJobs{queues: queues}
 		}
-		outdated = outdated || (jobs.isDue() && time.Since(jobs.searchedAt) > validity)
+		outdated = outdated || (jobs.isDue() && time.Since(jobs.searchedAt) > s.validity())
 	}
 	return outdated
 }
@@ -119,6 +152,10 @@ func (s *Search) take(selections []brokerops.Selection) (positions []int) {
 			jobs.found = nil
 			jobs.searchedAt = time.Time{}
 		}
+	}
+	select {
+	case <-s.foundSignal():
+	default:
 	}
 	return positions
 }
@@ -175,6 +212,9 @@ func (r searchRound) Finish(err error) {
 			jobs.found = part.found
 			jobs.searchedAt = time.Now()
 			jobs.pacer.Record(part.clock.Took())
+		}
+		if len(jobs.found) > 0 {
+			notify.Wake(r.search.foundSignal())
 		}
 	}
 }

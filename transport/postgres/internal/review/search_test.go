@@ -3,6 +3,7 @@ package review
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -31,4 +32,35 @@ func TestDeadRowsSlowOnlyTheSearchThatPassesThem(t *testing.T) {
 	if got := search.take(selections); len(got) != 1 || got[0] != 0 || !search.want(selections) {
 		t.Errorf("found %v, want the held jobs and then a new search", got)
 	}
+}
+
+func TestAwaitEndsWithAFindOrWithTheValidityOfTheSearch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const pause = 100 * time.Millisecond
+		var search Search
+		selections := []brokerops.Selection{{Binding: core.Binding{Queue: "q"}, Held: true}}
+		wantAwait := func(when string, want time.Duration) {
+			began := time.Now()
+			search.Await(t.Context(), pause)
+			if time.Since(began) != want {
+				t.Errorf("%s, it takes %s, want %s", when, time.Since(began), want)
+			}
+		}
+		find := func() {
+			round := search.Next()
+			round.parts[0].found = []string{"q"}
+			round.Finish(nil)
+		}
+		search.ExpectSearchWithin(time.Second)
+		search.want(selections)
+		search.Next().Finish(nil)
+		wantAwait("without jobs", time.Second+2*validityMargin)
+		search.Next().Finish(nil)
+		time.AfterFunc(time.Millisecond, find)
+		wantAwait("with a poll that finds a job", time.Millisecond)
+		search.take(selections)
+		find()
+		search.take(selections)
+		wantAwait("while another host reviews the job", pause)
+	})
 }
