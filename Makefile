@@ -117,6 +117,7 @@ bench-smoke: ## check that the benchmark runs on all brokers; too small to measu
 	$(GO) run . -broker kafka-formats -reps 1 -scale 0.01 && \
 	$(GO) run . -broker postgres -reps 1 -scale 0.01 && \
 	$(GO) run . -broker idle-redis -reps 1 -scale 0.01 -rows '^10 processes' && \
+	$(GO) run . -broker quiet-postgres -reps 1 -scale 0.01 -rows '1 host|chain' && \
 	$(GO) run . -broker fleet-postgres -reps 1 -scale 0.01
 
 .PHONY: bench-once

@@ -29,5 +29,6 @@
 // topics.go the families that publish events; postgres*.go and river.go the PostgreSQL family;
 // workflow*.go and bullmq.go the workflows family, whose peer runs in Node.js (bullmq/);
 // idle*.go the families that watch the stock binary with many idle processes, and fleet*.go those with many hosts;
+// quiet.go the README's worker with few jobs or none;
 // probe.go and group.go how CPU and memory are read; report.go, table.go and docs.go what comes out.
 package main

@@ -33,6 +33,7 @@ func readmeLines() []readmeLine {
 	return []readmeLine{
 		{"No-op jobs run each second", "每秒执行的空任务", "readme-", sampleDrain, "jobs_per_s", false},
 		{"Jobs published each second, one at a time", "每秒逐个发布的任务", "readme-", samplePublish, "jobs_per_s", false},
+		{"At 3 jobs a second: CPU for each, ms", "每秒 3 个任务：每个任务的 CPU，ms", "quiet-", quietHost, "cpu_ms_per_job", true},
 		{"At 300 jobs a second: CPU for each, µs", "每秒 300 个任务：每个任务的 CPU，µs", "steady-", ordinary, "cpu_us_per_job", true},
 		{"At 300 jobs a second: publish to start, p99, ms", "每秒 300 个任务：从发布到开始的 p99，ms", "steady-", ordinary, "p99_ms", true},
 		{"Slots busy with the server 5 ms away, %", "服务器相距 5 ms 时的槽位利用率，%", "distance-", evenJobs, "busy_percent", false},

@@ -82,7 +82,7 @@ func families() []family {
 		idleFamily("idle-redis", startRedis), idleFamily("idle-amqp", startRabbit), idleFamily("idle-kafka", startKafka),
 		keysOnRedis(), keysOnPostgres(), buildFamily(),
 	}
-	return slices.Concat(all, readmeFamilies(), topicFamilies(), steadyFamilies(), distanceFamilies())
+	return slices.Concat(all, readmeFamilies(), topicFamilies(), steadyFamilies(), quietFamilies(), distanceFamilies())
 }
 
 func familyOf(name string) (family, error) {

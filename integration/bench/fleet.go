@@ -11,6 +11,9 @@ import (
 	"time"
 )
 
+// listVariable makes a trial print the statements or commands that it has counted.
+const listVariable = "BENCH_LIST"
+
 // loadCounted gives our hosts on PostgreSQL t.Jobs to count, which are due tomorrow.
 func loadCounted(ctx context.Context, addr string, t trial, c contender) error {
 	if t.Jobs == 0 || c.name != stockHost {
@@ -55,10 +58,17 @@ func watchFleet(ctx context.Context, env environment, t trial, c contender) (v v
 	}
 	maps.Copy(v, waits.values())
 	v["jobs_per_s"] = float64(t.Jobs) / took.Seconds()
-	if claims, ok := v["claims_per_s"]; ok {
-		v["claims_per_job"] = claims / v["jobs_per_s"]
-	}
+	v.addPerJob()
 	return v, nil
+}
+
+// addPerJob divides some of the rates by that of the jobs.
+func (v values) addPerJob() {
+	for _, name := range []string{"claims", "statements", "commands", "cpu_ms"} {
+		if rate, ok := v[name+"_per_s"]; ok {
+			v[name+"_per_job"] = rate / v["jobs_per_s"]
+		}
+	}
 }
 
 func watchIdleFleet(ctx context.Context, env environment, t trial) (values, error) {
@@ -76,22 +86,41 @@ func watchIdleFleet(ctx context.Context, env environment, t trial) (values, erro
 	return v, errors.Join(nearErr, farErr)
 }
 
-// loadDuring returns the server's totals for each second of work, and its connections at the end.
+// loadDuring returns the server's totals and the CPU time for each second of work, and the connections at the end.
+// The CPU time is that of the server, of this OS process and of the hosts that it has started.
 func loadDuring(ctx context.Context, server fleetProbe, work func() error) (v values, took time.Duration, err error) {
-	before, err := server.totals(ctx)
-	if err != nil {
-		return nil, 0, err
+	if os.Getenv(listVariable) != "" {
+		err = server.resetCalls(ctx)
+	}
+	before, totalsErr := totalsWithCPU(ctx, server)
+	if err != nil || totalsErr != nil {
+		return nil, 0, errors.Join(err, totalsErr)
 	}
 	began := time.Now()
+	ownBefore := ownCPU()
 	workErr := work()
+	own := ownCPU() - ownBefore
 	took = time.Since(began)
-	after, totalsErr := server.totals(ctx)
+	after, totalsErr := totalsWithCPU(ctx, server)
+	after["cpu_ms"] += ms(own)
 	connections, err := server.connections(ctx)
 	v = values{"connections": float64(connections)}
 	for name, total := range after {
 		v[name+"_per_s"] = (total - before[name]) / took.Seconds()
 	}
+	if err == nil && os.Getenv(listVariable) != "" {
+		err = server.listCalls(ctx, os.Stderr)
+	}
 	return v, took, errors.Join(workErr, totalsErr, err)
+}
+
+func totalsWithCPU(ctx context.Context, server fleetProbe) (values, error) {
+	used, usageErr := server.usage(ctx)
+	hosts, hostsErr := cpuOfChildren()
+	v, err := server.totals(ctx)
+	v["server_cpu_ms"] = ms(used.cpu)
+	v["cpu_ms"] = ms(used.cpu + hosts)
+	return v, errors.Join(usageErr, hostsErr, err)
 }
 
 // timeStatus runs consumer status, whose connections are new, at a distance.

@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io"
 	"strconv"
 
 	"github.com/jackc/pgx/v5"
@@ -10,7 +12,11 @@ import (
 
 // fleetProbe reads what a server has done for all its clients.
 type fleetProbe interface {
-	// totals has counters that only grow.
+	probe
+	// resetCalls starts the counts of listCalls at zero.
+	resetCalls(ctx context.Context) error
+	listCalls(ctx context.Context, w io.Writer) error
+	// totals has counters that only grow. It is not nil.
 	totals(ctx context.Context) (values, error)
 	connections(ctx context.Context) (int64, error)
 }
@@ -34,7 +40,7 @@ const statementTotals = `SELECT sum(calls)::float8 AS statements,
 func (p *postgresProbe) totals(ctx context.Context) (values, error) {
 	rows, err := p.conn.Query(ctx, statementTotals)
 	if err != nil {
-		return nil, err
+		return values{}, err
 	}
 	columns, err := pgx.CollectOneRow(rows, pgx.RowToMap)
 	v := values{}
@@ -45,6 +51,20 @@ func (p *postgresProbe) totals(ctx context.Context) (values, error) {
 		}
 	}
 	return v, err
+}
+
+func (p *postgresProbe) resetCalls(ctx context.Context) error {
+	_, err := p.conn.Exec(ctx, "SELECT pg_stat_statements_reset()")
+	return err
+}
+
+func (p *postgresProbe) listCalls(ctx context.Context, w io.Writer) error {
+	const list = `SELECT coalesce(string_agg(format(E'%6s calls %7s ms  %s\n', calls, round(total_exec_time::numeric, 1),
+		left(regexp_replace(query, '--[^\n]*\s+|\s+', ' ', 'g'), 170)), '' ORDER BY calls DESC), '') FROM pg_stat_statements`
+	var text string
+	err := p.conn.QueryRow(ctx, list).Scan(&text)
+	fmt.Fprint(w, text)
+	return err
 }
 
 func (p *postgresProbe) connections(ctx context.Context) (int64, error) {
@@ -61,6 +81,14 @@ func (p *redisProbe) totals(ctx context.Context) (values, error) {
 	in, inErr := strconv.ParseFloat(stats.Item("Stats", "total_net_input_bytes"), 64)
 	out, outErr := strconv.ParseFloat(stats.Item("Stats", "total_net_output_bytes"), 64)
 	return values{"commands": float64(used.commands), "kib": (in + out) / 1024}, errors.Join(err, inErr, outErr)
+}
+
+func (p *redisProbe) resetCalls(ctx context.Context) error { return p.rdb.ConfigResetStat(ctx).Err() }
+
+func (p *redisProbe) listCalls(ctx context.Context, w io.Writer) error {
+	text, err := p.rdb.Info(ctx, "commandstats").Result()
+	fmt.Fprint(w, text)
+	return err
 }
 
 func (p *redisProbe) connections(ctx context.Context) (int64, error) {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"os"
 	"slices"
 	"strconv"
 	"time"
@@ -101,25 +100,8 @@ func readHost(ctx context.Context, process procfs.Proc, p probe) (r hostReading,
 		return r, err
 	}
 	r.bytes = io.RChar + io.WChar
-	r.cpu, err = cpuOfThreads(process)
+	r.cpu, err = cpuOfThreads(process.PID)
 	return r, err
-}
-
-// cpuOfThreads asks the scheduler, because a process's own counters have steps of 10 ms.
-func cpuOfThreads(process procfs.Proc) (time.Duration, error) {
-	threads, err := procfs.AllThreads(process.PID)
-	if err != nil {
-		return 0, err
-	}
-	var total time.Duration
-	for _, thread := range threads {
-		stat, err := thread.Schedstat()
-		if err != nil && !errors.Is(err, os.ErrNotExist) {
-			return 0, err
-		}
-		total += time.Duration(stat.RunningNanoseconds)
-	}
-	return total, nil
 }
 
 // connectionsTo counts the sockets of a process that lead to the port of a broker's IPv4 URL.

@@ -105,22 +105,18 @@ func (p *postgresProbe) count(ctx context.Context, query string, args ...any) (n
 func (p *postgresProbe) usage(context.Context) (usage, error) {
 	const tick = time.Second / 100
 	u := usage{commands: -1}
-	processes, _ := procfs.AllProcs()
-	var stats []procfs.ProcStat
-	for _, process := range processes {
-		stat, err := process.Stat()
-		if err == nil { // otherwise it has ended
-			stats = append(stats, stat)
-		}
-	}
-	own := slices.IndexFunc(stats, func(stat procfs.ProcStat) bool { return stat.PID == int(p.conn.PgConn().PID()) })
-	if own < 0 {
+	own := int(p.conn.PgConn().PID())
+	stats := processStats()
+	at := slices.IndexFunc(stats, func(stat procfs.ProcStat) bool { return stat.PID == own })
+	if at < 0 {
 		return u, nil
 	}
-	postmaster := stats[own].PPID
-	for i, stat := range stats {
-		if i != own && (stat.PID == postmaster || stat.PPID == postmaster) {
-			u.cpu += time.Duration(int(stat.UTime+stat.STime)+stat.CUTime+stat.CSTime) * tick
+	postmaster := stats[at].PPID
+	for _, stat := range stats {
+		isServer := stat.PID == postmaster || stat.PPID == postmaster
+		if isServer && stat.PID != own {
+			running, _ := cpuOfThreads(stat.PID) // It fails for a process that has just ended.
+			u.cpu += running + time.Duration(stat.CUTime+stat.CSTime)*tick
 		}
 	}
 	return u, nil

@@ -3,12 +3,15 @@ package main
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"strconv"
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/prometheus/procfs"
 )
 
 // reading is what was spent up to one moment.
@@ -52,6 +55,47 @@ func ownCPU() time.Duration {
 		panic(err) // the arguments are constant
 	}
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
+}
+
+// cpuOfThreads asks the scheduler, because a process's own counters have steps of 10 ms.
+func cpuOfThreads(pid int) (time.Duration, error) {
+	threads, err := procfs.AllThreads(pid)
+	if err != nil {
+		return 0, err
+	}
+	var total time.Duration
+	for _, thread := range threads {
+		stat, err := thread.Schedstat()
+		if err != nil && !errors.Is(err, os.ErrNotExist) {
+			return 0, err
+		}
+		total += time.Duration(stat.RunningNanoseconds)
+	}
+	return total, nil
+}
+
+// cpuOfChildren adds up the OS processes that this one has started and that still run.
+func cpuOfChildren() (total time.Duration, err error) {
+	for _, stat := range processStats() {
+		if stat.PPID == os.Getpid() {
+			cpu, childErr := cpuOfThreads(stat.PID)
+			total += cpu
+			err = errors.Join(err, childErr)
+		}
+	}
+	return total, err
+}
+
+// processStats is empty where the system has no /proc.
+func processStats() (stats []procfs.ProcStat) {
+	processes, _ := procfs.AllProcs()
+	for _, process := range processes {
+		stat, err := process.Stat()
+		if err == nil { // otherwise it has ended
+			stats = append(stats, stat)
+		}
+	}
+	return stats
 }
 
 // peakRSS is the process's largest resident size in MiB; 0 where the system has

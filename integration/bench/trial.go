@@ -76,6 +76,7 @@ func measurements() map[string]measurement {
 		"promote":   {load: loadDue, run: promote},
 		"distance":  {load: loadReady, run: busySlots},
 		"fleet":     {load: loadCounted, run: watchFleet},
+		"chain":     {run: watchChain},
 		"full key":  {load: loadReady, run: fullKey},
 		"workflow":  {run: timeWorkflow},
 		"awaiting":  {run: waitingWorkflows},

@@ -35,7 +35,11 @@ func startWorkflowRunner(ctx context.Context, addr string, t trial, retention ti
 	if err != nil {
 		return nil, err
 	}
-	w := consumer.NewWorker(driver, queue, options...)
+	return runWorkflowsOn(ctx, consumer.NewWorker(driver, queue, options...), free, t, retention)
+}
+
+// runWorkflowsOn is startWorkflowRunner for a given worker. free closes what that uses.
+func runWorkflowsOn(ctx context.Context, w *consumer.Worker, free func() error, t trial, retention time.Duration) (*workflowRunner, error) {
 	r := &workflowRunner{shape: t.Shape, retention: retention, last: make(chan struct{}, 1), gate: make(chan struct{})}
 	consumer.Handle(w, jobType, func(context.Context, orderPaid) error {
 		r.handled.Add(1)
