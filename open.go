@@ -29,9 +29,12 @@ type opener struct {
 	databases databases.Options
 
 	// Extensions set these. Each may be nil.
-	notifier     wiring.Extra
-	exporter     wiring.Extra
-	openTestFile func(core.Driver, host.Role) (*wiring.Service, error)
+	notifier      wiring.Extra
+	exporter      wiring.Extra
+	openTestFile  func(core.Driver, host.Role) (*wiring.Service, error)
+	declareTopics func(*config.Config, core.Driver) error
+	// newQueue is replaced by WithTopic.
+	newQueue func(cfg *config.Config, q QueueConfig, name string, driver core.Driver) (*config.Process, error)
 	// newHost is replaced by a config file, which may have handlers.
 	newHost func(*host.Runner, []*config.Process, host.RunOptions) (*host.Host, error)
 }
@@ -42,6 +45,7 @@ func newOpener(options []Option) *opener {
 		apply(s)
 	}
 	o := &opener{settings: s, newHost: (*host.Runner).NewHostOfGoHandlers}
+	o.newQueue = o.newPlainQueue
 	o.databases.Given = map[string]*database.DB{}
 	for _, extend := range s.extensions {
 		extend.(func(*opener))(o)
@@ -65,16 +69,17 @@ func (o *opener) openDriver(driver core.Driver, role host.Role) (*wiring.Service
 	}
 	cfg := &config.Config{Transports: []processes.Endpoint{{Name: driverTransport}}}
 	drivers := map[string]core.Driver{driverTransport: driver}
-	if err := o.addTopics(cfg, driver); err != nil {
-		return nil, err
+	if o.declareTopics != nil {
+		if err := o.declareTopics(cfg, driver); err != nil {
+			return nil, err
+		}
 	}
 	names := slices.AppendSeq(slices.Clone(o.consume), maps.Keys(o.queues))
 	names = consumedQueues(cfg, slices.AppendSeq(names, maps.Keys(o.topics)))
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
-		queue, err := followTopics(o.queues[name], name, cfg)
-		process := newProcess(queue, name, driver, o.logger)
-		if err := cmp.Or(err, validateQueue(queue, process), cfg.Subscribe(process)); err != nil {
+		process, err := o.newQueue(cfg, o.queues[name], name, driver)
+		if err != nil {
 			return nil, core.Setupf("queue %s: %s", name, err)
 		}
 		cfg.Processes = append(cfg.Processes, process)
@@ -94,6 +99,12 @@ func (o *opener) openDriver(driver core.Driver, role host.Role) (*wiring.Service
 			return process
 		},
 	})
+}
+
+// newPlainQueue returns the checked process of a queue.
+func (o *opener) newPlainQueue(_ *config.Config, q QueueConfig, name string, driver core.Driver) (*config.Process, error) {
+	process := newProcess(q, name, driver, o.logger)
+	return process, validateQueue(q, process)
 }
 
 // openFile opens a service on the processes of a config file.

@@ -3,7 +3,6 @@ package consumer
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"maps"
 	"net/url"
 	"slices"
@@ -41,7 +40,16 @@ type TopicConfig struct {
 // WithTopic declares a topic, whose name then stands wherever a queue is published to. Pass it to the publishers and to the
 // workers of its subscribers. With a config file, the file declares topics instead.
 func WithTopic(name string, topic TopicConfig) Option {
-	return func(s *settings) { s.topics[name] = topic }
+	return func(s *settings) {
+		s.topics[name] = topic
+		s.extensions = append(s.extensions, topicsExtension)
+	}
+}
+
+// topicsExtension keeps the formats of events out of other programs; see "Weight" in DESIGN.md.
+var topicsExtension any = func(o *opener) {
+	o.declareTopics = o.addTopics
+	o.newQueue = o.newSubscriber
 }
 
 // addTopics adds the topics of a program on one driver to cfg.
@@ -82,17 +90,17 @@ func newTopic(name string, t TopicConfig, driver core.Driver) (*config.Process, 
 	return topic, format.Validate()
 }
 
-// followTopics returns the settings of a queue with the decoder for the format of its topics, unless it has its own.
-func followTopics(q QueueConfig, name string, cfg *config.Config) (QueueConfig, error) {
-	if q.Decoder != nil {
-		return q, nil
-	}
+// newSubscriber is newPlainQueue for a queue that topics may list. It reads their format, unless it has a Decoder.
+func (o *opener) newSubscriber(cfg *config.Config, q QueueConfig, name string, driver core.Driver) (*config.Process, error) {
 	format, err := cfg.EventFormat(name)
 	if err != nil {
-		return q, fmt.Errorf("it %w", err)
+		return nil, err
 	}
-	q.Decoder = format.Decoder()
-	return q, nil
+	if q.Decoder == nil {
+		q.Decoder = format.Decoder()
+	}
+	process, err := o.newPlainQueue(cfg, q, name, driver)
+	return process, cmp.Or(err, cfg.Subscribe(process))
 }
 
 // consumedQueues replaces each topic among names by its subscribers. The result is nil only if names is.

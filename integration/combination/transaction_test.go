@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -46,8 +45,7 @@ func (c *client) application() *application {
 		return d.app
 	}
 	edits := strings.NewReplacer("transport: records", "transport: pg", "transport: keys", "transport: pg", "outbox: {database: main}", "")
-	d.WriteFile("application.yaml", edits.Replace(d.ReadConfig()))
-	cfg, err := config.Load(filepath.Join(d.Dir, "application.yaml"), config.Options{Transports: all.Transports()})
+	cfg, err := config.Parse(d.ConfigFile, []byte(edits.Replace(d.ReadConfig())), config.Options{Transports: all.Transports()})
 	testenv.Must(d.T, err)
 	service, err := wiring.Open(cfg, wiring.Options{Transports: all.Transports(), Logger: slog.New(slog.DiscardHandler), Databases: sqlOptions()})
 	testenv.Must(d.T, err)

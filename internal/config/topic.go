@@ -23,6 +23,9 @@ type Topic struct {
 	PrefersCopies bool
 	// Format applies to the messages of the broker's topic. A copy is always an envelope.
 	Format eventformat.Format
+	// Check and Port are the methods of Format. A program without topics does not link them.
+	Check func(*core.Job) error                   `json:"-"`
+	Port  func(core.PublishPort) core.PublishPort `json:"-"`
 }
 
 // SendsCopies reports whether a publisher sends a copy of each event to each of the Processes.
@@ -34,6 +37,8 @@ func NewTopic(name, transport, nameAtBroker string, topic Topic) *Process {
 	spec.Name = name
 	spec.Transport = transport
 	spec.Queue = nameAtBroker
+	topic.Check = topic.Format.Check
+	topic.Port = topic.Format.Port
 	return &Process{Spec: spec, Topic: &topic}
 }
 

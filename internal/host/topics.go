@@ -64,7 +64,7 @@ func (p *Publishers) checkEvent(topic *config.Process, out core.Outgoing) error 
 		return Errorf(ErrInvalid, "topic %s is at the broker, which copies an event at once and has no queue for %s: "+
 			"list all its subscribers and set copies: true, which is TopicConfig.Copies in Go, or give the option to a job that then publishes the event", topic.Name, option)
 	}
-	if err := topic.Topic.Format.Check(out.Job); err != nil {
+	if err := topic.Topic.Check(out.Job); err != nil {
 		return Errorf(ErrInvalid, "topic %s: %w", topic.Name, err)
 	}
 	return nil
@@ -110,7 +110,7 @@ func (p *Publishers) newTopicPublisher(ctx context.Context, topic *config.Proces
 	}
 	formatted := port
 	if !isTest {
-		formatted = topic.Topic.Format.Port(port)
+		formatted = topic.Topic.Port(port)
 	}
 	return port, p.PublisherThrough(topic, p.watch(formatted, topic), p.features.topicExtensions(topic), p.features.emit), nil
 }
