@@ -11,6 +11,7 @@ import (
 
 	"github.com/goconsumer/consumer/internal/base/errtext"
 	"github.com/goconsumer/consumer/internal/base/notify"
+	"github.com/goconsumer/consumer/internal/base/smallsort"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 )
@@ -159,7 +160,7 @@ func (r *runner) longestRunning(n int) []snapshot.RunningJob {
 			jobs = append(jobs, snapshot.RunningJob{ID: first.ID, Type: first.Type, Started: current.started, Progressed: current.progressedAt()})
 		}
 	}
-	slices.SortFunc(jobs, func(a, b snapshot.RunningJob) int { return a.Started.Compare(b.Started) })
+	smallsort.Stable(jobs, func(a, b snapshot.RunningJob) int { return a.Started.Compare(b.Started) })
 	return jobs[:min(n, len(jobs))]
 }
 

@@ -2,8 +2,8 @@ package processes
 
 import (
 	"maps"
-	"slices"
 
+	"github.com/goconsumer/consumer/internal/base/smallsort"
 	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 	"github.com/goconsumer/consumer/internal/shared/supervision"
 )
@@ -46,6 +46,6 @@ func (m *Manager) LongestRunning(name string) []snapshot.RunningJob {
 			jobs = append(jobs, e.LongestRunning(longestListed)...)
 		}
 	}
-	slices.SortFunc(jobs, func(a, b snapshot.RunningJob) int { return a.Started.Compare(b.Started) })
+	smallsort.Stable(jobs, func(a, b snapshot.RunningJob) int { return a.Started.Compare(b.Started) })
 	return jobs[:min(longestListed, len(jobs))]
 }

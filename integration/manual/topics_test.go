@@ -49,7 +49,8 @@ func eachShop(t *testing.T, test func(*shop), brokers ...string) {
 func newShop(t *testing.T, b e2e.Broker) *shop {
 	s := &shop{Lab: e2e.NewBareLab(t, b), billing: b.Queue("billing"), mail: b.Queue("mail"), runs: map[string][]*core.Job{}}
 	own := strings.NewReplacer("amqp://localhost", b.URL(), "billing", s.billing, "mail", s.mail, "orders: {", "orders: {name: "+b.Queue("orders")+", ")
-	s.Configure(own.Replace(samples(t, "docs/guide/topics.md", "yaml")[0]))
+	withoutHandlers, _, _ := strings.Cut(samples(t, "docs/guide/topics.md", "yaml")[0], "handlers:")
+	s.Configure(own.Replace(withoutHandlers))
 	return s
 }
 
@@ -135,6 +136,17 @@ func TestEachSubscriberGetsAnEventAndRetriesByItsOwnPolicy(t *testing.T) {
 	}, fourBrokers...)
 }
 
+func TestTheFirstSampleOfTheTopicsPageRunsAsItIs(t *testing.T) {
+	eachShop(t, func(s *shop) {
+		s.Configure(strings.Replace(samples(t, "docs/guide/topics.md", "yaml")[0], "amqp://localhost", s.Broker.URL(), 1))
+		host := s.Start(e2e.Stock, nil, "run", "--all")
+		s.expect("publish --process=orders --type=order.paid", 0)
+		e2e.Eventually(s.T, patience, "both subscribers have logged the event", func() bool {
+			return strings.Count(host.Stderr.String(), `"jobType":"order.paid"`) >= 2
+		})
+	}, "RabbitMQ")
+}
+
 func TestTheOptionsOfThePageNeedNoYAML(t *testing.T) {
 	eachShop(t, func(s *shop) {
 		kind, _ := transport.Set(all.Transports()).Find(s.Broker.URL())
@@ -210,6 +222,8 @@ func TestEachSubscriberHasItsOwnRecordOfAnEvent(t *testing.T) {
 		id := s.publish(client, paidOrder{DiesIn: s.billing})
 		await(s.billing, id, tracking.StateDead)
 		await(s.mail, id, tracking.StateComplete)
+		s.expect("jobs show "+id, 0, "this event is ", s.billing, s.mail)
+		s.expect("jobs show "+id+" --process=orders", cli.ExitUsage, "is a topic")
 		s.expect("jobs retry "+id+" --process="+s.billing, 0)
 		s.awaitRuns(id, 2, 1)
 

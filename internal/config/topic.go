@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/glob"
@@ -119,6 +120,9 @@ func (p *Process) checkIgnored() error {
 	for _, ignored := range p.IgnoreTypes {
 		if ignored == "" {
 			return errors.New("has an empty type")
+		}
+		if slices.Contains(strings.Split(ignored, "."), "#") {
+			return fmt.Errorf("has %s, but the only wildcard is *, which also matches dots", ignored)
 		}
 		if wanted, isCovered := slicex.Find(p.Types, func(wanted string) bool { return glob.Match(ignored, wanted) }); isCovered {
 			return fmt.Errorf("has %s, which covers %s of its types, so those jobs would never run: remove one of the two", ignored, wanted)

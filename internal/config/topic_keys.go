@@ -61,6 +61,9 @@ func loadTopic(s section) *Process {
 	if isKnown && p.Topic.SendsCopies() && len(p.Topic.Processes) == 0 && len(s.own.invalid) == 0 {
 		s.errorf("", "would reach nobody: list its processes, or let a RabbitMQ or Kafka transport copy its events")
 	}
+	if p.Topic.PrefersCopies && p.Topic.Format.Name != eventformat.Job {
+		s.warnf("format", "applies to no event of this file's publishers, because copies are envelopes")
+	}
 	return p
 }
 
@@ -152,6 +155,12 @@ func (l *loader) subscribe(p *Process) {
 		p.section.errorf("", "%s", err)
 	}
 	for _, topic := range l.config.TopicsOf(p.Name) {
+		for _, other := range l.config.Processes { // On a log, their groups decide, which a host checks.
+			sharesQueue := other.Transport == p.Transport && other.Queue == p.Queue && !p.Traits.BacklogPerProcess
+			if sharesQueue && slices.Contains(topic.Topic.Processes, other.Name) {
+				p.section.errorf("queue", "is also that of %s, so each would get only some events of topic %s: give each its own", other.Name, topic.Name)
+			}
+		}
 		own, theirs := l.endpointNamed(p.Transport), l.endpointNamed(topic.Transport)
 		if topic.Topic.IsAtBroker && own != nil && (brokerOf(own.URL) != brokerOf(theirs.URL) || p.Family != topic.Family) {
 			p.section.errorf("transport", "is %s, so the process would get no event of topic %s, which is on %s: move one of them, or remove the topic's transport to send copies",

@@ -52,6 +52,8 @@ func TestSettingsUnderWhichAnEventWouldReachNobodyAreErrors(t *testing.T) {
 		"a topic with format: cloudevents": {"orders: {transport: rabbit, format: cloudevents, processes: [mail]}", mail + ", format: raw}"},
 		"a topic with format: raw":         {"orders: {transport: rabbit, format: raw, processes: [mail]}", mail + ", format: job}"},
 		"whose formats differ":             {listed + ", users: {transport: rabbit, format: raw, processes: [mail]}", mail + "}"},
+		"is also that of mail":             {"orders: {processes: [mail, sms]}", mail + "}, sms: {transport: rabbit, queue: mail}"},
+		"the only wildcard is *":           {listed, mail + ", ignore_types: ['order.#']}"},
 		"covers order.paid of its types":   {listed, mail + ", types: [order.paid], ignore_types: ['order.*']}"},
 	} {
 		if _, err := parseTopics(c.topics, c.processes); err == nil || !strings.Contains(err.Error(), want) {

@@ -62,7 +62,8 @@ func (p *Publishers) checkEvent(topic *config.Process, out core.Outgoing) error 
 	}
 	if option := optionOfQueue(out); option != "" {
 		return Errorf(ErrInvalid, "topic %s is at the broker, which copies an event at once and has no queue for %s: "+
-			"list all its subscribers and set copies: true, which is TopicConfig.Copies in Go, or give the option to a job that then publishes the event", topic.Name, option)
+			"give the option to a job that then publishes the event. Or set copies: true, which is TopicConfig.Copies in Go, "+
+			"if this config lists every subscriber: those of other teams then get no event at all", topic.Name, option)
 	}
 	if err := topic.Topic.Check(out.Job); err != nil {
 		return Errorf(ErrInvalid, "topic %s: %w", topic.Name, err)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/internal/base/errtext"
+	"github.com/goconsumer/consumer/internal/base/smallsort"
 	"github.com/goconsumer/consumer/internal/engineapi/snapshot"
 )
 
@@ -92,7 +93,7 @@ func (t tally) keepBusiest(n int) {
 		return
 	}
 	named := slices.DeleteFunc(slices.Collect(maps.Keys(t)), func(id groupID) bool { return id.key == "" })
-	slices.SortFunc(named, func(a, b groupID) int { return cmp.Or(cmp.Compare(t[b].total, t[a].total), cmp.Compare(a.key, b.key)) })
+	smallsort.Stable(named, func(a, b groupID) int { return cmp.Or(cmp.Compare(t[b].total, t[a].total), cmp.Compare(a.key, b.key)) })
 	for _, id := range named[min(n, len(named)):] {
 		for slot, moved := range t[id].byReturn {
 			t.addTo(id.unnamed(), slot, moved)

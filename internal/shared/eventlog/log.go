@@ -127,7 +127,7 @@ func (l *logListener) finished(e *core.Event) {
 	}
 	more := []slog.Attr{slog.String("outcome", string(e.Outcome)), slog.Float64("cost_ms", milliseconds(e.Cost))}
 	if e.Reason == jobrun.ReasonMalformed && e.Job == nil {
-		more = append(more, slog.String("hint", "if another program writes this queue, set the process's format and replay"))
+		more = append(more, slog.String("hint", "if another program writes this queue, set the format of the process or of its topic, and replay"))
 	}
 	if e.Next > 0 {
 		more = append(more, slog.Int("next_attempt", e.Next))

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/smallsort"
 )
 
 // Listed is the length of each list in core.KeyStats.
@@ -27,7 +28,7 @@ func ListBlocked(keys []core.BlockedKey) []core.BlockedKey {
 		return 3
 	}
 	sorted := append([]core.BlockedKey{}, keys...)
-	slices.SortFunc(sorted, func(a, b core.BlockedKey) int {
+	smallsort.Stable(sorted, func(a, b core.BlockedKey) int {
 		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(b.Seconds, a.Seconds), cmp.Compare(a.Key, b.Key))
 	})
 	return sorted[:min(len(sorted), Listed)]
@@ -55,6 +56,6 @@ func Summarize(backlogs []core.KeyBacklog) *core.KeyStats {
 }
 
 func first(backlogs []core.KeyBacklog, order func(a, b core.KeyBacklog) int) []core.KeyBacklog {
-	slices.SortFunc(backlogs, func(a, b core.KeyBacklog) int { return cmp.Or(order(a, b), cmp.Compare(a.Key, b.Key)) })
+	smallsort.Stable(backlogs, func(a, b core.KeyBacklog) int { return cmp.Or(order(a, b), cmp.Compare(a.Key, b.Key)) })
 	return slices.Clone(backlogs[:min(len(backlogs), Listed)])
 }

@@ -24,10 +24,18 @@ func jobsShowCommand(p *app.Program) *cobra.Command {
 	output := app.AddOutputFlag(cmd)
 	process := addJobProcessFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return withJobs(cmd.Context(), p, func(_ *wiring.Service, jobs *manage.Jobs) error {
+		return withJobs(cmd.Context(), p, func(service *wiring.Service, jobs *manage.Jobs) error {
+			if service.Config().Topic(*process) != nil {
+				return app.UsageErrorf("%s is a topic, whose subscribers have the records: name one of them, or leave out --process", *process)
+			}
 			job, err := jobs.In(*process).Show(cmd.Context(), args[0])
 			if err != nil {
 				return err
+			}
+			if *process == "" {
+				for _, other := range jobs.InOtherSubscribers(cmd.Context(), job) {
+					p.Notice("this event is %s in %s: add --process=%[2]s to see that record", other.State.Label(), other.Process)
+				}
 			}
 			if *output == app.OutputJSON {
 				return app.WriteJSON(cmd.OutOrStdout(), job)

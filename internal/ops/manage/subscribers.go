@@ -1,0 +1,23 @@
+package manage
+
+import (
+	"context"
+	"slices"
+
+	"github.com/goconsumer/consumer/tracking"
+)
+
+// InOtherSubscribers returns the records that the config's other subscribers have of an event. It leaves out those that it cannot read.
+func (j *Jobs) InOtherSubscribers(ctx context.Context, event tracking.Job) (records []tracking.Job) {
+	cfg := j.service.Config()
+	for _, p := range cfg.Processes {
+		isSubscriber := cfg.ShareTopic(event.Process, p.Name) || slices.Contains(j.service.Queues.Subscribers(event.Process), p.Name)
+		if !isSubscriber || p.Name == event.Process {
+			continue
+		}
+		if record, err := j.In(p.Name).Get(ctx, event.ID); err == nil {
+			records = append(records, record)
+		}
+	}
+	return records
+}
