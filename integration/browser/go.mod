@@ -3,6 +3,7 @@ module github.com/goconsumer/consumer/integration/browser
 go 1.27.0
 
 require (
+	github.com/chromedp/cdproto v0.162.7
 	github.com/chromedp/chromedp v0.25.0
 	github.com/goconsumer/consumer v0.0.0-00010101000000-000000000000
 )
@@ -11,7 +12,6 @@ require (
 	filippo.io/edwards25519 v1.2.0 // indirect
 	github.com/alicebob/miniredis/v2 v2.41.0 // indirect
 	github.com/cespare/xxhash/v2 v2.3.0 // indirect
-	github.com/chromedp/cdproto v0.162.7 // indirect
 	github.com/creack/pty v1.1.25 // indirect
 	github.com/danielgtaylor/huma/v2 v2.41.0 // indirect
 	github.com/go-json-experiment/json v0.0.0-20260213210345-44df1a37e875 // indirect

@@ -8,7 +8,7 @@ import (
 )
 
 // InOtherSubscribers returns the records that the config's other subscribers have of an event. It leaves out those that it cannot read.
-func (j *Jobs) InOtherSubscribers(ctx context.Context, event tracking.Job) (records []tracking.Job) {
+func InOtherSubscribers(ctx context.Context, j *Jobs, event tracking.Job) (records []tracking.Job) {
 	cfg := j.service.Config()
 	for _, p := range cfg.Processes {
 		isSubscriber := cfg.ShareTopic(event.Process, p.Name) || slices.Contains(j.service.Queues.Subscribers(event.Process), p.Name)

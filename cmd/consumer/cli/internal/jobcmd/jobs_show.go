@@ -33,7 +33,7 @@ func jobsShowCommand(p *app.Program) *cobra.Command {
 				return err
 			}
 			if *process == "" {
-				for _, other := range jobs.InOtherSubscribers(cmd.Context(), job) {
+				for _, other := range manage.InOtherSubscribers(cmd.Context(), jobs, job) {
 					p.Notice("this event is %s in %s: add --process=%[2]s to see that record", other.State.Label(), other.Process)
 				}
 			}
