@@ -39,7 +39,7 @@ type shop struct {
 	runs map[string][]*core.Job // by process and id
 }
 
-var orderPaid = consumer.Define[paidOrder]("orders", "order.paid")
+var orderPaid = consumer.Define[paidOrder]("order-events", "order.paid")
 
 func eachShop(t *testing.T, test func(*shop), brokers ...string) {
 	t.Parallel()
@@ -48,7 +48,7 @@ func eachShop(t *testing.T, test func(*shop), brokers ...string) {
 
 func newShop(t *testing.T, b e2e.Broker) *shop {
 	s := &shop{Lab: e2e.NewBareLab(t, b), billing: b.Queue("billing"), mail: b.Queue("mail"), runs: map[string][]*core.Job{}}
-	own := strings.NewReplacer("amqp://localhost", b.URL(), "billing", s.billing, "mail", s.mail, "orders: {", "orders: {name: "+b.Queue("orders")+", ")
+	own := strings.NewReplacer("amqp://localhost", b.URL(), "billing", s.billing, "mail", s.mail, "order-events: {", "order-events: {name: "+b.Queue("order-events")+", ")
 	withoutHandlers, _, _ := strings.Cut(samples(t, "docs/guide/topics.md", "yaml")[0], "handlers:")
 	s.Configure(own.Replace(withoutHandlers))
 	return s
@@ -123,7 +123,7 @@ func TestEachSubscriberGetsAnEventAndRetriesByItsOwnPolicy(t *testing.T) {
 			s.T.Errorf("the event has lost its key or meta: %s", job.Meta.JSON())
 		}
 
-		failing := strings.TrimSpace(s.expect(`publish --process=orders --type=order.paid --payload={"DiesIn":"both"} --log-level=error`, 0))
+		failing := strings.TrimSpace(s.expect(`publish --process=order-events --type=order.paid --payload={"DiesIn":"both"} --log-level=error`, 0))
 		s.awaitRuns(failing, 4, 2)
 		e2e.Eventually(s.T, patience, "billing has a dead letter", func() bool { return strings.Contains(s.expect("dlq ls --process="+s.billing, 0), failing) })
 		s.expect("dlq replay --yes --process="+s.billing, 0)
@@ -140,7 +140,7 @@ func TestTheFirstSampleOfTheTopicsPageRunsAsItIs(t *testing.T) {
 	eachShop(t, func(s *shop) {
 		s.Configure(strings.Replace(samples(t, "docs/guide/topics.md", "yaml")[0], "amqp://localhost", s.Broker.URL(), 1))
 		host := s.Start(e2e.Stock, nil, "run", "--all")
-		s.expect("publish --process=orders --type=order.paid", 0)
+		s.expect("publish --process=order-events --type=order.paid", 0)
 		e2e.Eventually(s.T, patience, "both subscribers have logged the event", func() bool {
 			return strings.Count(host.Stderr.String(), `"jobType":"order.paid"`) >= 2
 		})
@@ -153,8 +153,8 @@ func TestTheOptionsOfThePageNeedNoYAML(t *testing.T) {
 		driver, err := kind.Open(transport.Endpoint{URL: s.Broker.URL()})
 		testenv.Must(s.T, err)
 		s.T.Cleanup(func() { testenv.Must(s.T, driver.Close(context.Background())) })
-		topic := consumer.WithTopic("orders", consumer.TopicConfig{Name: s.Broker.Queue("orders"), Queues: []string{s.billing, s.mail}, Format: "cloudevents"})
-		worker := consumer.NewWorker(driver, "orders", topic, quiet)
+		topic := consumer.WithTopic("order-events", consumer.TopicConfig{Name: s.Broker.Queue("order-events"), Queues: []string{s.billing, s.mail}, Format: "cloudevents"})
+		worker := consumer.NewWorker(driver, "order-events", topic, quiet)
 		s.handle(worker, s.billing, s.mail)
 		defer startWorker(s.T, worker)()
 		id := s.publish(worker.Client(), paidOrder{}, consumer.Key("order-7"), consumer.Meta("tenantId", "acme"))
@@ -180,7 +180,7 @@ func TestASubscriberWithoutAHandlerWaitsForItsOwn(t *testing.T) {
 func TestADelayReachesAllSubscribersOrIsRefused(t *testing.T) {
 	eachShop(t, func(s *shop) {
 		s.work(s.billing, s.mail)
-		s.expect("publish --process=orders --type=order.paid --delay=1s", cli.ExitUsage, "a delay", "copies: true")
+		s.expect("publish --process=order-events --type=order.paid --delay=1s", cli.ExitUsage, "a delay", "copies: true")
 		s.sendCopies()
 		s.awaitRuns(s.publish(s.client(), paidOrder{}, consumer.Delay(time.Second)), 1, 1)
 	}, "RabbitMQ", "Kafka")
@@ -209,7 +209,7 @@ func TestATopicChangesItsKindOverABacklog(t *testing.T) {
 func TestEachSubscriberHasItsOwnRecordOfAnEvent(t *testing.T) {
 	eachShop(t, func(s *shop) {
 		s.addStores()
-		s.Append("defaults: {retry: {max_attempts: 1}}\nschedules: {tick: {every: 1s, process: orders, type: order.paid}}\n")
+		s.Append("defaults: {retry: {max_attempts: 1}}\nschedules: {tick: {every: 1s, process: order-events, type: order.paid}}\n")
 		s.work(s.billing, s.mail)
 		client := s.client()
 		await := func(process, id string, state tracking.State) {
@@ -223,7 +223,7 @@ func TestEachSubscriberHasItsOwnRecordOfAnEvent(t *testing.T) {
 		await(s.billing, id, tracking.StateDead)
 		await(s.mail, id, tracking.StateComplete)
 		s.expect("jobs show "+id, 0, "this event is ", s.billing, s.mail)
-		s.expect("jobs show "+id+" --process=orders", cli.ExitUsage, "is a topic")
+		s.expect("jobs show "+id+" --process=order-events", cli.ExitUsage, "is a topic")
 		s.expect("jobs retry "+id+" --process="+s.billing, 0)
 		s.awaitRuns(id, 2, 1)
 
@@ -311,7 +311,7 @@ func TestAFullSubscriberDoesNotMultiplyAnEventForTheOthers(t *testing.T) {
 	s.expect("topology apply", 0)
 	_, channel := b.Dial(t)
 	_, err := channel.QueueDeclare("full", true, false, false, false, amqp091.Table{"x-max-length": 0, "x-overflow": "reject-publish"})
-	testenv.Must(t, cmp.Or(err, channel.QueueBind("full", "#", "orders", false, nil)))
+	testenv.Must(t, cmp.Or(err, channel.QueueBind("full", "#", "order-events", false, nil)))
 	client := s.client()
 	for range 20 {
 		_, err = orderPaid.Publish(t.Context(), client, paidOrder{}, consumer.ID("paid-7"))
@@ -328,11 +328,11 @@ func TestAPublisherNeedsNoProcessAndOtherTeamsNeedNoMention(t *testing.T) {
 	eachShop(t, func(s *shop) {
 		s.work(s.billing, s.mail)
 		publisher := &shop{Lab: e2e.NewBareLab(s.T, s.Broker)}
-		publisher.Configure(fmt.Sprintf("transports: {main: {url: '%s'}}\ntopics: {orders: {transport: main, name: %s}}\nadmin: {listen: '127.0.0.1:0'}\n", s.Broker.URL(), s.Broker.Queue("orders")))
+		publisher.Configure(fmt.Sprintf("transports: {main: {url: '%s'}}\ntopics: {order-events: {transport: main, name: %s}}\nadmin: {listen: '127.0.0.1:0'}\n", s.Broker.URL(), s.Broker.Queue("order-events")))
 		s.awaitRuns(publisher.publish(publisher.client(), paidOrder{}), 1, 1)
 
 		address := publisher.Start(e2e.Stock, nil, "run", "--all").AdminAddr()
-		body := strings.NewReader(`{"process":"orders","type":"order.paid","id":"by-rest"}`)
+		body := strings.NewReader(`{"process":"order-events","type":"order.paid","id":"by-rest"}`)
 		request, err := http.NewRequestWithContext(s.T.Context(), http.MethodPost, "http://"+address+"/api/v1/jobs", body)
 		testenv.Must(s.T, err)
 		request.Header.Set("Authorization", "Bearer "+e2e.MadeToken())
