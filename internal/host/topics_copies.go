@@ -48,7 +48,8 @@ func (c *copier) intercept(core.PublishFunc) core.PublishFunc { return c.publish
 func (c *copier) publish(ctx context.Context, events []core.Outgoing) []error {
 	processes := c.topic.Topic.Processes
 	holders := make([][]string, len(events))
-	results := make([][]error, len(events)) // by event, and then by process
+	// results has a row for each event, with the error of each process.
+	results := make([][]error, len(events))
 	for i, event := range events {
 		results[i] = make([]error, len(processes))
 		if !c.holders.isEmpty() {
