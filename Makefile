@@ -103,7 +103,7 @@ bench-docs: ## write the tables of integration/bench/results into docs/benchmark
 repetitions = $(if $(filter features,$(1)),5,3)
 
 .PHONY: bench-all
-bench-all: ## measure every generated table at full size and write the documents; narrow it with FAMILIES='readme-redis workflows'
+bench-all: ## measure every generated table at full size and write the documents; narrow it with FAMILIES='readme-redis features'
 	@$(foreach family,$(FAMILIES),$(MAKE) bench ARGS='-broker $(family) -summary -reps $(call repetitions,$(family)) -out results/$(family).json';)
 	@$(MAKE) bench-docs
 

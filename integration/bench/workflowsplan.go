@@ -27,10 +27,6 @@ func workflowsFamily() family {
 			{trial{Row: large, Kind: "life", Shape: fanIn, Jobs: 100_000, Concurrency: 64}, []string{bare}},
 			{trial{Row: waiting, Kind: "awaiting", Jobs: 100_000, Concurrency: 64, Over: 36 * time.Second, Most: 1}, []string{bare}},
 		},
-		summary: []headline{
-			{label: "10,000 children and one parent, steps/s", row: small, value: "steps_per_s"},
-			{label: "a chain of 200, ms per step", row: chained, value: "ms_per_step"},
-		},
 	}
 }
 
