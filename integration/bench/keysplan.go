@@ -38,7 +38,6 @@ func keysOnPostgres() family {
 
 // withKeyRows completes a family. jobs and kind are those of its drain.
 func withKeyRows(f family, open openDriver, held func(context.Context, probe) (int64, error), jobs int, kind string) family {
-	const rate, cpu = "jobs_per_s", "broker_cpu_us_per_job"
 	f.limit = bare
 	f.contenders = []contender{
 		keyedQueue{open: open}.contender(bare, "core.Engine over the driver, with the same jobs and no keys", held),
@@ -55,13 +54,6 @@ func withKeyRows(f family, open openDriver, held func(context.Context, probe) (i
 		{trial{Row: smallFlood, Kind: "behind flood", Jobs: 1000, Keys: 1, Concurrency: 16, Sleep: 50 * time.Millisecond, Most: 1}, []string{fairQueue}},
 		{trial{Row: largeFlood, Kind: "behind flood", Jobs: 1_000_000, Keys: 1, Concurrency: 16, Sleep: 50 * time.Millisecond, Most: 1}, []string{fairQueue}},
 		{trial{Row: singleKey, Kind: "round trips", Jobs: 5000, Keys: 1, Concurrency: 16, Most: 1}, []string{orderedQueue, strictQueue}},
-	}
-	f.summary = []headline{
-		{label: "no-op jobs over 1,000 keys, jobs/s", row: overKeys, value: rate},
-		{label: "broker CPU per job, µs", row: overKeys, value: cpu},
-		{label: "wait behind 1,000 jobs of another tenant, p50, ms", row: smallFlood, value: "p50_ms"},
-		{label: "one key, jobs/s", row: singleKey, value: rate},
-		{label: "one key, round trips per job", row: singleKey, value: "round_trips_per_job"},
 	}
 	return f
 }
