@@ -36,34 +36,47 @@ func main() {
 func page(transports transport.Set) string {
 	var out strings.Builder
 	out.WriteString(header)
+	earlier := links{}
 	for _, section := range config.Keys(nil, formats.Formats()...) {
 		fmt.Fprintf(&out, "\n## %s\n\n%s", section.Name, section.Doc)
 		switch {
 		case section.Name == "defaults":
 			out.WriteString(" It takes the keys of a process.\n")
 		case section.Each != nil:
-			fmt.Fprintf(&out, " Keys below `%s.NAME`:\n%s", section.Name, table(section.Each.Keys))
+			fmt.Fprintf(&out, " Keys below `%s.NAME`:\n%s", section.Name, earlier.table(section.Name, section.Each.Keys))
 		default:
-			out.WriteString("\n" + table(section.Keys))
+			out.WriteString("\n" + earlier.table(section.Name, section.Keys))
 		}
 	}
 	for _, t := range transports {
-		fmt.Fprintf(&out, "\n## %s\n\nFurther keys of a process on %s:\n%s", t.Name, t.Title, table(t.Keys))
+		fmt.Fprintf(&out, "\n## %s\n\nFurther keys of a process on %s:\n%s", t.Name, t.Title, earlier.table(t.Name, t.Keys))
 		if t.TopicKeys != nil {
-			fmt.Fprintf(&out, "\nFurther keys of a topic on %s:\n%s", t.Title, table(t.TopicKeys))
+			fmt.Fprintf(&out, "\nFurther keys of a topic on %s:\n%s", t.Title, earlier.table(t.Name, t.TopicKeys))
 		}
 	}
 	return out.String()
 }
 
-func table(keys []schema.Key) string {
-	return "\n| Key | Value | Default | Meaning |\n|---|---|---|---|\n" + rows("", keys)
+// meaning is the same for keys that several sections share, such as those of tls.
+type meaning struct{ name, doc string }
+
+// links leads to the key that first had a meaning, so that the page gives each meaning once.
+type links map[meaning]string
+
+func (l links) table(heading string, keys []schema.Key) string {
+	return "\n| Key | Value | Default | Meaning |\n|---|---|---|---|\n" + l.rows(heading, "", keys)
 }
 
-func rows(prefix string, keys []schema.Key) string {
+func (l links) rows(heading, prefix string, keys []schema.Key) string {
 	var out strings.Builder
 	for _, key := range keys {
 		doc, byDefault := strings.NewReplacer("|", `\|`, "*", `\*`, "<", `\<`).Replace(key.Doc), ""
+		meant := meaning{name: key.Name, doc: key.Doc}
+		if link, isRepeat := l[meant]; isRepeat {
+			doc = "As " + link + " above."
+		} else {
+			l[meant] = fmt.Sprintf("[`%s%s`](#%s)", prefix, key.Name, heading)
+		}
 		if key.Env != "" {
 			doc += " Environment: `" + key.Env + "`."
 		}
@@ -74,7 +87,7 @@ func rows(prefix string, keys []schema.Key) string {
 		if key.Repeated {
 			key.Name += "[]"
 		}
-		out.WriteString(rows(prefix+key.Name+".", key.Keys))
+		out.WriteString(l.rows(heading, prefix+key.Name+".", key.Keys))
 	}
 	return out.String()
 }
