@@ -33,7 +33,7 @@ func (c *Client) RemoveJobs(ctx context.Context, jobs tracking.Selection, option
 // and dead letters stay. On Kafka it returns [tracking.ErrWrongState] while the queue has workers.
 func (c *Client) EmptyQueue(ctx context.Context, queue string, options tracking.ActionOptions) (tracking.ActionReport, error) {
 	return onService(c, func(service *wiring.Service) (tracking.ActionReport, error) {
-		return manage.Empty(ctx, service, queue, options)
+		return manage.Empty(ctx, service.ForManage(), queue, options)
 	})
 }
 

@@ -138,7 +138,7 @@ func useDeadLetters(ctx context.Context, c *Client, queue string, filter deadlet
 		if err != nil {
 			return err
 		}
-		letters, err := manage.OpenDeadLetters(ctx, service, queue)
+		letters, err := manage.OpenDeadLetters(ctx, service.ForManage(), queue)
 		if err != nil {
 			return err
 		}

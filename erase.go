@@ -36,7 +36,7 @@ func (c *Client) Erase(ctx context.Context, where string, options EraseOptions) 
 		return ErasureReport{}, fmt.Errorf("%w: an erasure covers all queues, but the client is in %s", tracking.ErrInvalid, c.queue)
 	}
 	return onService(c, func(service *wiring.Service) (ErasureReport, error) {
-		report, err := manage.Erase(ctx, service, where, options.DryRun)
+		report, err := manage.Erase(ctx, service.ForManage(), where, options.DryRun)
 		return ErasureReport(report), err
 	})
 }

@@ -94,7 +94,7 @@ type ProcessFailures struct {
 // and is not an error. Without a config file, name the queues in query.Processes.
 func (c *Client) Failures(ctx context.Context, query FailureQuery) (FailureReport, error) {
 	return onService(withoutTx(c), func(service *wiring.Service) (FailureReport, error) {
-		report, err := causes.Failures(ctx, service, causes.FailureQuery(query), nil)
+		report, err := causes.Failures(ctx, service.ForCauses(), causes.FailureQuery(query), nil)
 		return failureReportOf(report), err
 	})
 }

@@ -57,7 +57,7 @@ func (c *Client) Logs(ctx context.Context, id string) ([]tracking.LogLine, error
 // worker, the channel is also closed when Run returns.
 func (c *Client) Subscribe(ctx context.Context, filter tracking.EventFilter) (<-chan tracking.Event, error) {
 	return onService(withoutTx(c), func(service *wiring.Service) (<-chan tracking.Event, error) {
-		jobs, err := manage.JobsOf(service)
+		jobs, err := manage.JobsOf(service.ForManage())
 		if err != nil {
 			return nil, err
 		}
@@ -75,7 +75,7 @@ func (c *Client) Tracker() (*tracking.Tracker, error) {
 // error is also [tracking.ErrOutcomeUnknown].
 func (c *Client) Wait(ctx context.Context, id string, result any) error {
 	job, err := waitOnService(ctx, c, func(ctx context.Context, service *wiring.Service) (tracking.Job, error) {
-		jobs, err := manage.JobsOf(service)
+		jobs, err := manage.JobsOf(service.ForManage())
 		if err != nil {
 			return tracking.Job{}, err
 		}
@@ -137,7 +137,7 @@ func (c *Client) Remove(ctx context.Context, id string) error {
 
 func useJobs(c *Client, use func(*manage.Jobs) error) error {
 	return useService(c, func(service *wiring.Service) error {
-		jobs, err := manage.JobsOf(service)
+		jobs, err := manage.JobsOf(service.ForManage())
 		if err != nil {
 			return err
 		}

@@ -26,7 +26,7 @@ type KeyUsage struct {
 // A key can take a second to appear. For a queue without that limit, the error matches errors.ErrUnsupported.
 func (c *Client) BusiestKeys(ctx context.Context, queue string) ([]KeyUsage, error) {
 	return onService(withoutTx(c), func(service *wiring.Service) ([]KeyUsage, error) {
-		p, err := limits.Process(ctx, service, queue)
+		p, err := limits.Process(ctx, service.ForLimits(), queue)
 		if err != nil {
 			return nil, err
 		}
@@ -67,17 +67,17 @@ func (c *Client) ResetKeyLimit(ctx context.Context, queue, key string) error {
 // changeKeyLimit resets a key if limit is nil. It keeps the service out of the methods that users' packages inline.
 func changeKeyLimit(ctx context.Context, c *Client, queue, key string, limit *KeyLimit) error {
 	if limit == nil {
-		return useService(c, func(service *wiring.Service) error { return limits.Reset(ctx, service, queue, key) })
+		return useService(c, func(service *wiring.Service) error { return limits.Reset(ctx, service.ForLimits(), queue, key) })
 	}
 	return useService(c, func(service *wiring.Service) error {
-		return limits.Set(ctx, service, queue, key, keylimit.Value(*limit))
+		return limits.Set(ctx, service.ForLimits(), queue, key, keylimit.Value(*limit))
 	})
 }
 
 // KeyLimits returns all keys of a queue that have their own limits.
 func (c *Client) KeyLimits(ctx context.Context, queue string) (map[string]KeyLimit, error) {
 	return onService(withoutTx(c), func(service *wiring.Service) (map[string]KeyLimit, error) {
-		p, err := limits.Process(ctx, service, queue)
+		p, err := limits.Process(ctx, service.ForLimits(), queue)
 		if err != nil {
 			return nil, err
 		}

@@ -4,7 +4,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/ops/status"
-	"github.com/goconsumer/consumer/internal/ops/webhook"
+	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // WithNotify makes a Worker post JSON to a webhook, such as that of Slack or Mattermost, when an
@@ -14,7 +14,7 @@ import (
 func WithNotify(url string) Option {
 	return extension(func(o *opener) {
 		o.notify.url = &url
-		o.notifier = webhook.Feature(nil)
+		o.notifier = wiring.Notifications(nil)
 	})
 }
 

@@ -11,7 +11,6 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/databases"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/ops/webhook"
 	"github.com/goconsumer/consumer/internal/shared/testdriver"
 	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/processes"
@@ -128,7 +127,7 @@ func (o *opener) loadFile(path string, transports []transport.Transport, partial
 	case len(o.queues) > 0:
 		return nil, core.Setupf("WithQueue cannot be combined with a config file: put the settings into %s", path)
 	}
-	o.notifier = webhook.Feature(nil)
+	o.notifier = wiring.Notifications(nil)
 	o.newHost = (*host.Runner).NewHost
 	return config.Load(path, config.Options{Transports: transports, Formats: o.formats, Partial: partial, Databases: o.databases.Drivers})
 }

@@ -67,7 +67,7 @@ func queueOverviewOf(in observe.ProcessStats) QueueOverview {
 // If a broker fails, the error comes with the result, whose Err fields say which queues it affects.
 func (c *Client) Overview(ctx context.Context, queues ...string) ([]QueueOverview, error) {
 	return onService(withoutTx(c), func(service *wiring.Service) ([]QueueOverview, error) {
-		all, err := observe.Overview(ctx, service, queues)
+		all, err := observe.Overview(ctx, service.ForObserve(), queues)
 		return convertAll(all, queueOverviewOf), err
 	})
 }

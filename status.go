@@ -87,7 +87,7 @@ type Unchecked struct {
 // result, not an error.
 func (c *Client) Status(ctx context.Context) (StatusSummary, error) {
 	return onService(withoutTx(c), func(service *wiring.Service) (StatusSummary, error) {
-		summary := webhook.Annotate(ctx, service.Stores, status.Check(ctx, service, nil))
+		summary := webhook.Annotate(ctx, service.Stores, status.Check(ctx, service.ForStatus(), nil))
 		return statusSummaryOf(summary), ctx.Err()
 	})
 }

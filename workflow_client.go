@@ -89,7 +89,7 @@ func (c *Client) RemoveWorkflow(ctx context.Context, id string) error {
 		if err != nil {
 			return host.ErasureReport{}, err
 		}
-		return manage.EraseWith(ctx, service, "", false, func(e *host.Erasure) error { return w.EraseOne(ctx, e, id) })
+		return manage.EraseWith(ctx, service.ForManage(), "", false, func(e *host.Erasure) error { return w.EraseOne(ctx, e, id) })
 	})
 	return err
 }

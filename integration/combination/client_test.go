@@ -124,7 +124,7 @@ func play(t *testing.T, steps []step, env environment, h *history, counts *tally
 
 func (c *client) connect() {
 	c.service = c.env.openClient(func(d core.Driver) core.Driver { return observedDriver{d, c} })
-	c.jobs, _ = manage.JobsOf(c.service)
+	c.jobs, _ = manage.JobsOf(c.service.ForManage())
 	var err error
 	c.flows, err = c.service.Workflows.Ready()
 	testenv.Must(c.t, err)
@@ -257,7 +257,7 @@ func (c *client) sent(job *core.Job, answer error) {
 func (c *client) current() *event { return c.events[len(c.events)-1] }
 
 func (c *client) deadLetters(process string) *manage.DeadLetters {
-	letters, err := manage.OpenDeadLetters(c.t.Context(), c.service, process)
+	letters, err := manage.OpenDeadLetters(c.t.Context(), c.service.ForManage(), process)
 	testenv.Must(c.t, err)
 	return letters
 }

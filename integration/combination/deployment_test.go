@@ -156,7 +156,7 @@ func (d *deployment) insert(db testsql.DB, queue string, out core.Outgoing) {
 // a host holds, so the system has to stay idle for a while.
 func (d *deployment) drain() {
 	d.faults.Wait()
-	jobs, err := manage.JobsOf(d.client)
+	jobs, err := manage.JobsOf(d.client.ForManage())
 	testenv.Must(d.T, err)
 	defer d.logLeftovers(jobs)
 	reports, since := 0, time.Now()

@@ -25,7 +25,7 @@ func (s *scenario) addErasures() {
 
 // erase gives the errors of a removal.
 func (c *client) erase(ctx context.Context, job *jobSpec) error {
-	report, err := manage.Erase(ctx, c.service, fmt.Sprint("payload.Serial=", job.Serial), false)
+	report, err := manage.Erase(ctx, c.service.ForManage(), fmt.Sprint("payload.Serial=", job.Serial), false)
 	switch {
 	case err != nil: // An erasure goes on after an error, so none is a refusal.
 		return errors.New(err.Error())

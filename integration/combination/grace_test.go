@@ -192,7 +192,7 @@ func TestTheWaitAfterAnOutageIsOnlyAWarning(t *testing.T) {
 		r := startRivals(t, w, ", idempotency: {ttl: 1h}")
 		r.passOutage()
 		sim.Advance(6 * time.Second)
-		problems := status.Check(t.Context(), r.other.Service, nil).Problems
+		problems := status.Check(t.Context(), r.other.Service.ForStatus(), nil).Problems
 		isWait := func(p status.Problem) bool {
 			return p.Severity == status.Warning && p.Remedy == "wait; jobs start again within 10 s"
 		}

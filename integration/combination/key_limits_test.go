@@ -43,9 +43,9 @@ func (s *scenario) addLimitChanges(r *rand.Rand) {
 
 func (c *client) changeLimit(ctx context.Context, e *event) error {
 	if e.limit.value == (keylimit.Value{}) {
-		return limits.Reset(ctx, c.service, e.process, e.limit.tenant)
+		return limits.Reset(ctx, c.service.ForLimits(), e.process, e.limit.tenant)
 	}
-	return limits.Set(ctx, c.service, e.process, e.limit.tenant, e.limit.value)
+	return limits.Set(ctx, c.service.ForLimits(), e.process, e.limit.tenant, e.limit.value)
 }
 
 // limitsOf returns the values under which a run may have been admitted, with the defaults filled in. A change replaces

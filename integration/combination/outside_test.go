@@ -83,14 +83,14 @@ func (s *scenario) outsideAction(r *rand.Rand, kind action, target *stepSpec) (s
 // performOnQueue is for the commands of an operator that take all waiting jobs.
 func (c *client) performOnQueue(ctx context.Context, e *event) (err error) {
 	if e.is(actEmpty) {
-		_, err = manage.Empty(ctx, c.service, e.process, tracking.ActionOptions{})
+		_, err = manage.Empty(ctx, c.service.ForManage(), e.process, tracking.ActionOptions{})
 		return err
 	}
 	if e.isOfRollout {
 		return c.bringJobs(ctx, e.process)
 	}
 	other := c.processes[1-slices.Index(c.processes, e.process)]
-	_, err = move.Run(ctx, c.service, e.process, other, move.Options{})
+	_, err = move.Run(ctx, c.service.ForMove(), e.process, other, move.Options{})
 	return err
 }
 

@@ -116,7 +116,7 @@ func (s *scenario) addRollout(r *rand.Rand) {
 func (c *client) bringJobs(ctx context.Context, process string) (failure error) {
 	for range 120 {
 		isLeft := false
-		_, err := move.FromPrevious(ctx, c.service, process, move.Options{Note: func(string) { isLeft = true }})
+		_, err := move.FromPrevious(ctx, c.service.ForMove(), process, move.Options{Note: func(string) { isLeft = true }})
 		if err == nil && !isLeft {
 			return failure
 		}

@@ -114,13 +114,13 @@ func (s *simulation) playPartial(fault partialFault) {
 		}
 		time.Sleep(2 * time.Second)
 		if i%5 == 0 {
-			summary = status.Check(ctx, operator, nil)
+			summary = status.Check(ctx, operator.ForStatus(), nil)
 		}
 		if isHealthy && summary.Status != status.OK {
 			s.T.Fatalf("status: nothing is wrong, but it is %+v\n%s", summary, s.Config)
 		}
 	}
-	summary = status.Check(ctx, operator, nil)
+	summary = status.Check(ctx, operator.ForStatus(), nil)
 	culprit := fmt.Sprintf("on host host%d ", s.victims.brokenHost.Load())
 	// The broker may have given that host too few jobs to blame it. Its latest failures may not be reported yet.
 	const enoughFailures = 12

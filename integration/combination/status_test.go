@@ -61,7 +61,7 @@ func (c *client) watchStatus(ctx context.Context) (finish func()) {
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
 		for wait.Sleep(watching, 10*time.Second) {
-			c.statuses = append(c.statuses, status.Check(ctx, monitor, nil))
+			c.statuses = append(c.statuses, status.Check(ctx, monitor.ForStatus(), nil))
 		}
 	})
 	return func() {
@@ -69,7 +69,7 @@ func (c *client) watchStatus(ctx context.Context) (finish func()) {
 		stop()
 		watcher.Wait()
 		time.Sleep(outcome.DeathWindow + time.Minute)
-		c.statuses = append(c.statuses, status.Check(ctx, monitor, nil))
+		c.statuses = append(c.statuses, status.Check(ctx, monitor.ForStatus(), nil))
 	}
 }
 

@@ -19,7 +19,6 @@ import (
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/ops/webhook"
 	"github.com/goconsumer/consumer/internal/recordstore"
 	"github.com/goconsumer/consumer/internal/shared/jobresult"
 	"github.com/goconsumer/consumer/internal/state"
@@ -252,7 +251,7 @@ func (s *simulation) start() *node {
 		program.Machine = fmt.Sprint("host", n.id)
 		testenv.Must(s.T, registry.Handle(victimType, s.victims.handler(n.id)))
 	}
-	program.Features = append(program.Features, wired.Extra(webhook.Feature(&s.chat)), observer(n.id, s.reporter(n)))
+	program.Features = append(program.Features, wired.Extra(wiring.Notifications(&s.chat)), observer(n.id, s.reporter(n)))
 	if s.hasHooks {
 		program.Features = append(program.Features, hooks(n.id, s.reporter(n)))
 	}

@@ -42,7 +42,7 @@ func (b backlog) publish(n int, delay time.Duration) {
 func (b backlog) figures() (stats core.QueueStats, postponed int) {
 	stats, err := b.client.Queues.Stats(b.t.Context(), "p")
 	testenv.Must(b.t, err)
-	usage, err := limits.List(b.t.Context(), b.client, limits.Query{Process: "p"})
+	usage, err := limits.List(b.t.Context(), b.client.ForLimits(), limits.Query{Process: "p"})
 	testenv.Must(b.t, err)
 	for _, key := range usage[0].Keys {
 		postponed += key.Postponed
@@ -51,14 +51,14 @@ func (b backlog) figures() (stats core.QueueStats, postponed int) {
 }
 
 func (b backlog) cancel() {
-	jobs, err := manage.JobsOf(b.client)
+	jobs, err := manage.JobsOf(b.client.ForManage())
 	testenv.Must(b.t, err)
 	_, err = jobs.Apply(b.t.Context(), manage.ActionCancel, tracking.Selection{All: true}, tracking.ActionOptions{})
 	testenv.Must(b.t, err)
 }
 
 func (b backlog) empty() {
-	_, err := manage.Empty(b.t.Context(), b.client, "p", tracking.ActionOptions{})
+	_, err := manage.Empty(b.t.Context(), b.client.ForManage(), "p", tracking.ActionOptions{})
 	testenv.Must(b.t, err)
 }
 
@@ -69,7 +69,7 @@ func (b backlog) move() {
 	// Another producer's envelope does not say that it is delayed.
 	foreign := core.Message{Body: fmt.Appendf(nil, `{"jobType":"job","createdAt":%d}`, time.Now().Unix()), Delay: time.Hour}
 	testenv.Must(b.t, errors.Join(port.Publish(b.t.Context(), []core.Message{foreign})...))
-	report, err := move.Run(b.t.Context(), b.client, "p", "other", move.Options{})
+	report, err := move.Run(b.t.Context(), b.client.ForMove(), "p", "other", move.Options{})
 	testenv.Must(b.t, err)
 	if report.Delayed != 2 {
 		b.t.Errorf("%d jobs arrive delayed, want only the 2 that no limit has postponed", report.Delayed)

@@ -53,7 +53,7 @@ func simulateDebounce(t *testing.T, name, processKeys string, test func(*testing
 			w.Features = append(wired.Named("reconcile", "tracking", "unique", "debounce"), sim.Extending(s.delayConfirmations))
 			s.client = w.OpenForTest(sim.Program{})
 			var err error
-			s.jobs, err = manage.JobsOf(s.client)
+			s.jobs, err = manage.JobsOf(s.client.ForManage())
 			testenv.Must(t, err)
 			test(t, s)
 		})

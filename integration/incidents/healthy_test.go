@@ -29,7 +29,7 @@ func sleepFor(d time.Duration) core.Handler {
 func (s *site) expectHealthyFor(d time.Duration) {
 	s.t.Helper()
 	for end := time.Now().Add(d); time.Now().Before(end); sim.Advance(10 * time.Second) {
-		summary := status.Check(s.ctx, s.operator, nil)
+		summary := status.Check(s.ctx, s.operator.ForStatus(), nil)
 		if summary.Status != status.OK {
 			s.t.Fatalf("%s before the end: %+v", time.Until(end), summary)
 		}

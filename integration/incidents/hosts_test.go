@@ -118,7 +118,7 @@ func TestHostThatCannotStoreItsReportPostsAndShowsIt(t *testing.T) {
 		sim.Advance(3 * time.Minute)
 		s.expectOnly()
 		s.expectPosts("opened critical", "refuses new jobs", "sent by: web-3")
-		if own := status.Check(s.ctx, n.Service, nil); own.Status != status.Critical {
+		if own := status.Check(s.ctx, n.Service.ForStatus(), nil); own.Status != status.Critical {
 			t.Errorf("the host itself shows %+v", own)
 		}
 	})
@@ -133,7 +133,7 @@ func TestHostWhoseJobsFailIsNamedAndDegraded(t *testing.T) {
 		}, "shop")
 		s.every(5*time.Second, func() { s.publish("shop", "long", 12) })
 		s.awaitProblem(incident{id: "jobs_failing:shop:long", says: []string{"they fail on host web-3 "}, threshold: time.Minute})
-		overview, err := status.DescribeHosts(s.ctx, s.operator)
+		overview, err := status.DescribeHosts(s.ctx, s.operator.ForStatus())
 		testenv.Must(t, err)
 		for _, h := range overview.Hosts {
 			if (h.Health == fleet.HealthDegraded) != (h.Name == "web-3") {
@@ -156,7 +156,7 @@ func TestHostThatIsCutOffSpeaksOnlyForItself(t *testing.T) {
 			p.Drivers["other"] = cutOffDriver{p.Drivers["other"].(driver)}
 		}, "other")
 		const text = "host web-3 cannot reach the broker of transport other"
-		own := status.Check(s.ctx, n.Service, nil)
+		own := status.Check(s.ctx, n.Service.ForStatus(), nil)
 		if own.Status != status.Warning || !strings.Contains(own.Problems[0].Message, text+", while 2 other hosts can") {
 			s.t.Errorf("with the store, the host shows %+v", own)
 		}

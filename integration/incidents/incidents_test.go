@@ -104,7 +104,7 @@ func play(t *testing.T, run runner, played ...incident) {
 			end()
 			sim.Advance(5 * time.Second) // Hosts notice that a server is back.
 		}
-		s.await(lingers+time.Minute, "the status is ok", func() bool { return status.Check(s.ctx, s.operator, nil).Status == status.OK })
+		s.await(lingers+time.Minute, "the status is ok", func() bool { return status.Check(s.ctx, s.operator.ForStatus(), nil).Status == status.OK })
 		sim.Advance(2 * time.Minute)
 		s.expectOnly()
 		s.expectMessages(played)
@@ -127,7 +127,7 @@ func (s *site) awaitProblem(i incident) {
 // expectOnly checks that there is one problem for each incident, and no other.
 func (s *site) expectOnly(played ...incident) {
 	s.t.Helper()
-	summary := status.Check(s.ctx, s.operator, nil)
+	summary := status.Check(s.ctx, s.operator.ForStatus(), nil)
 	problems := slices.Clone(summary.Problems)
 	for _, i := range played {
 		kind, _, _ := strings.Cut(i.id, ":")

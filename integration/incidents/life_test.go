@@ -100,7 +100,7 @@ func TestOutageOfAServiceIsOnePostThatListsItsTypes(t *testing.T) {
 		}
 		sim.Advance(2 * time.Minute)
 		s.expectPosts("opened critical", types...)
-		summary := status.Check(s.ctx, s.operator, nil)
+		summary := status.Check(s.ctx, s.operator.ForStatus(), nil)
 		if len(summary.Problems) != len(types) || len(summary.Incidents) != 1 {
 			s.t.Errorf("there are %d problems in %d incidents", len(summary.Problems), len(summary.Incidents))
 		}
@@ -175,7 +175,7 @@ func TestOnlyHostInACrashLoopPostsItsRestarts(t *testing.T) {
 
 func TestLossOfTheOnlyHostStaysOpenUntilAWorkerReturns(t *testing.T) {
 	onShop(t, "", func(s *site, _ *result) {
-		s.traffic.Go(func() { webhook.Run(s.ctx, s.operator, &s.chat) }) // This is what consumer serve does.
+		s.traffic.Go(func() { webhook.Run(s.ctx, s.operator.ForWebhook(), &s.chat) }) // This is what consumer serve does.
 		s.hosts[0].Stop()
 		s.hosts[1].kill()
 		sim.Advance(30 * time.Minute)

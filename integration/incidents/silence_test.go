@@ -20,12 +20,12 @@ import (
 
 func (s *site) silence(id string, length time.Duration) {
 	s.t.Helper()
-	_, err := webhook.Silence(s.ctx, s.operator, id, length)
+	_, err := webhook.Silence(s.ctx, s.operator.ForWebhook(), id, length)
 	testenv.Must(s.t, err)
 }
 
 func (s *site) firstIncident() status.Incident {
-	return webhook.Annotate(s.ctx, s.operator.Stores, status.Check(s.ctx, s.operator, nil)).Incidents[0]
+	return webhook.Annotate(s.ctx, s.operator.Stores, status.Check(s.ctx, s.operator.ForStatus(), nil)).Incidents[0]
 }
 
 func TestSilenceOutlastsTheSenderAndEndsOnTime(t *testing.T) {
@@ -97,7 +97,7 @@ func (s *site) pause(process string) {
 func TestPlannedSilenceCoversOnlyItsSubjectAndEndsOnTime(t *testing.T) {
 	onShop(t, "", func(s *site, _ *result) {
 		for _, typo := range []string{"pause:shop", "paused:sho", "shop"} {
-			if _, err := webhook.Silence(s.ctx, s.operator, typo, time.Hour); !errors.Is(err, host.ErrInvalid) {
+			if _, err := webhook.Silence(s.ctx, s.operator.ForWebhook(), typo, time.Hour); !errors.Is(err, host.ErrInvalid) {
 				s.t.Errorf("%s: got %v", typo, err)
 			}
 		}

@@ -21,7 +21,6 @@ import (
 	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/ops/status"
-	"github.com/goconsumer/consumer/internal/ops/webhook"
 	"github.com/goconsumer/consumer/internal/recordstore"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv"
@@ -160,7 +159,7 @@ func (s *site) configure(processes []process) {
 		}
 	}
 	s.Config = fmt.Sprintf("%stransports:\n%sprocesses:\n%sschedules: {%s}\n", sharedConfig, &transports, &entries, &schedules)
-	s.Features = append([]sim.Feature{wired.All}, wired.Extra(webhook.Feature(&s.chat)))
+	s.Features = append([]sim.Feature{wired.All}, wired.Extra(wiring.Notifications(&s.chat)))
 	s.handlers["quick"] = func(context.Context, *core.Job) error { return nil }
 }
 
@@ -252,7 +251,9 @@ func (s *site) every(interval time.Duration, f func()) (stop func()) {
 	return stop
 }
 
-func (s *site) problems() []status.Problem { return status.Check(s.ctx, s.operator, nil).Problems }
+func (s *site) problems() []status.Problem {
+	return status.Check(s.ctx, s.operator.ForStatus(), nil).Problems
+}
 
 // await advances the clock until a condition holds, and fails the test after a limit.
 func (s *site) await(limit time.Duration, what string, holds func() bool) {

@@ -176,7 +176,7 @@ func TestScheduleThatOutrunsALimitIsAWarning(t *testing.T) {
 
 func TestColdStartIsPostedOnlyAfterTwoMinutes(t *testing.T) {
 	onShop(t, "", func(s *site, _ *result) {
-		s.traffic.Go(func() { webhook.Run(s.ctx, s.operator, &s.chat) })
+		s.traffic.Go(func() { webhook.Run(s.ctx, s.operator.ForWebhook(), &s.chat) })
 		s.stopHosts()
 		tomorrow := newJob("quick")
 		tomorrow.Delay = 24 * time.Hour
@@ -239,7 +239,7 @@ func TestFailuresIncludeTheRetriesThatAreDue(t *testing.T) {
 		sim.Advance(5 * time.Second)
 		s.publish("shop", "slow", 8)
 		sim.Advance(time.Minute)
-		report, err := causes.Failures(s.ctx, s.operator, causes.FailureQuery{}, nil)
+		report, err := causes.Failures(s.ctx, s.operator.ForCauses(), causes.FailureQuery{}, nil)
 		if err != nil || len(report.Groups) != 1 || report.Groups[0].Due != 12 || report.Groups[0].Held != 0 {
 			t.Errorf("got %+v, %v", report, err)
 		}

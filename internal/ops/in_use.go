@@ -12,9 +12,14 @@ import (
 // rosterTimeout bounds the wait for a state store that hangs.
 const rosterTimeout = 3 * time.Second
 
+// Roster lists the workers of the live hosts.
+type Roster interface {
+	ReadWorkers(context.Context) (workers []fleet.Worker, seesAll bool)
+}
+
 // ProcessesInUse returns the enabled processes, and the disabled ones that a live host is known to run.
 // The broker of any other process may not exist.
-func ProcessesInUse(ctx context.Context, cfg *config.Config, hosts *fleet.Feature) []*config.Process {
+func ProcessesInUse(ctx context.Context, cfg *config.Config, hosts Roster) []*config.Process {
 	all := slices.Clone(cfg.Processes)
 	if !slices.ContainsFunc(all, func(p *config.Process) bool { return !p.Enabled }) {
 		return all

@@ -24,7 +24,7 @@ func TestUnsupportedCommandsNameTheTransport(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	_, moveErr := move.Run(t.Context(), s, "a", "b", move.Options{})
+	_, moveErr := move.Run(t.Context(), s.ForMove(), "a", "b", move.Options{})
 	_, diffErr := describe.DiffTopology(t.Context(), s.Connections, "a")
 	_, benchErr := bench.Run(t.Context(), s.Roles, "a", bench.Options{Jobs: 1, Samples: 1})
 	for command, err := range map[string]error{"move": moveErr, "topology": diffErr, "bench": benchErr} {

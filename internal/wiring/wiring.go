@@ -1,4 +1,5 @@
-// Package wiring builds a program from its config: first the roles of package host, then the features.
+// Package wiring builds a program from its config: first the roles of package host, then the features. It also
+// gives each operation the parts that it uses.
 package wiring
 
 import (
@@ -36,7 +37,7 @@ import (
 	"github.com/goconsumer/consumer/internal/shared/testdriver"
 )
 
-// Service lists the parts of a program, for the operations. No role or feature can reach it.
+// Service lists the parts of a program, for its callers. No role, feature or operation can reach it.
 type Service struct {
 	*host.Roles
 

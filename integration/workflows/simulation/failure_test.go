@@ -214,7 +214,7 @@ func TestFaults(t *testing.T) {
 		s.after(soon, model.Running, "a")
 		s.p.Pause("p")
 		s.p.Push("p", first)
-		_, err := manage.Empty(t.Context(), s.client, "p", tracking.ActionOptions{})
+		_, err := manage.Empty(t.Context(), s.client.ForManage(), "p", tracking.ActionOptions{})
 		testenv.Must(t, err)
 		s.after(time.Minute, model.Succeeded, "b")
 		s.wantStates(model.StepSucceeded, "a")

@@ -17,7 +17,7 @@ func TestStoppingARetryingStepStartsNoFallback(t *testing.T) {
 		"cancel": func(s *simulation) error { return s.jobs.Cancel(s.T.Context(), s.step("card").JobID) },
 		"rm":     func(s *simulation) error { return s.jobs.Remove(s.T.Context(), s.step("card").JobID) },
 		"empty": func(s *simulation) error {
-			_, err := manage.Empty(s.T.Context(), s.client, "p", tracking.ActionOptions{})
+			_, err := manage.Empty(s.T.Context(), s.client.ForManage(), "p", tracking.ActionOptions{})
 			return err
 		},
 	} {

@@ -97,7 +97,7 @@ func TestEmptyingKeepsTheCleanupThatItReleases(t *testing.T) {
 	const steps = 1500
 	simulate(t, "several batches", "", func(t *testing.T, s *simulation) {
 		s.submit(slices.Concat(numbered(steps, "work# ok"), numbered(10, "clean# ok <work# always"))...)
-		report, err := manage.Empty(t.Context(), s.client, "p", tracking.ActionOptions{})
+		report, err := manage.Empty(t.Context(), s.client.ForManage(), "p", tracking.ActionOptions{})
 		testenv.Must(t, err)
 		if report.Done != steps {
 			t.Errorf("got %+v", report)

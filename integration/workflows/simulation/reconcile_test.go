@@ -212,7 +212,7 @@ func TestStalledWorkflows(t *testing.T) {
 	simulate(t, "a moved step waits in its new queue", "", func(t *testing.T, s *simulation) {
 		s.submit("a ok", "b ok <a")
 		s.q.Pause("q")
-		_, err := move.Run(t.Context(), s.client, "p", "q", move.Options{})
+		_, err := move.Run(t.Context(), s.client.ForMove(), "p", "q", move.Options{})
 		testenv.Must(t, err)
 		s.work()
 		s.after(2*time.Minute, model.Running, "")

@@ -71,7 +71,7 @@ func (s *simulation) reconfigure(pairs ...string) {
 	}
 	s.Config = strings.NewReplacer(pairs...).Replace(baseConfig + s.keys)
 	s.client = s.Open(sim.Program{})
-	s.jobs, _ = manage.JobsOf(s.client) // nil without tracking
+	s.jobs, _ = manage.JobsOf(s.client.ForManage()) // nil without tracking
 	var err error
 	s.workflows, err = s.client.Workflows.Ready()
 	testenv.Must(s.T, err)

@@ -8,7 +8,6 @@ import (
 
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
-	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // Defaults of a FailureQuery.
@@ -83,7 +82,7 @@ type ScanLimiter func(ctx context.Context) (release func(), err error)
 
 // Failures groups failing and dead jobs by process, type and cause. A broker or store that
 // fails makes the report partial and is not an error. limiter may be nil.
-func Failures(ctx context.Context, s *wiring.Service, q FailureQuery, limiter ScanLimiter) (FailureReport, error) {
+func Failures(ctx context.Context, deps *Deps, q FailureQuery, limiter ScanLimiter) (FailureReport, error) {
 	if q.Limit < 0 || q.MaxScan < 0 || q.Timeout < 0 {
 		return FailureReport{}, host.Errorf(host.ErrInvalid, "the limit, scan size and timeout must not be negative")
 	}
@@ -92,9 +91,9 @@ func Failures(ctx context.Context, s *wiring.Service, q FailureQuery, limiter Sc
 	q.Timeout = cmp.Or(q.Timeout, DefaultFailureTimeout)
 	names := slices.Clone(q.Processes)
 	if len(names) == 0 {
-		picked := ops.ProcessesInUse(ctx, s.Config(), s.Fleet)
+		picked := ops.ProcessesInUse(ctx, deps.Config(), deps.Fleet)
 		if len(picked) == 0 {
-			picked = s.Config().Processes
+			picked = deps.Config().Processes
 		}
 		for _, process := range picked {
 			names = append(names, process.Name)
@@ -105,10 +104,10 @@ func Failures(ctx context.Context, s *wiring.Service, q FailureQuery, limiter Sc
 	}
 	slices.Sort(names)
 	names = slices.Compact(names)
-	scan := &failureScan{service: s, query: q, limiter: limiter}
+	scan := &failureScan{deps: deps, query: q, limiter: limiter}
 	capacity := min(max(maxFailureGroups/len(names), minGroupsPerProcess), maxGroupsPerProcess)
 	for _, name := range names {
-		process, err := s.Process(name)
+		process, err := deps.Process(name)
 		if err != nil {
 			return FailureReport{}, err
 		}

@@ -13,7 +13,6 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/ops/manage"
 	"github.com/goconsumer/consumer/internal/shared/supervision"
-	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -27,7 +26,7 @@ const (
 // failureScan reads the failures of several processes. Each server is read by one goroutine,
 // one process at a time, so that a server that is down delays no other.
 type failureScan struct {
-	service *wiring.Service
+	deps    *Deps
 	query   FailureQuery
 	limiter ScanLimiter
 	tallies []*failureTally
@@ -76,7 +75,7 @@ func (s *failureScan) run(ctx context.Context) {
 	for _, tallies := range byServer {
 		servers.Go(func() { s.readEach(ctx, deadline, tallies, "dead letters", s.readDead) })
 	}
-	s.jobs, _ = manage.JobsOf(s.service)
+	s.jobs, _ = manage.JobsOf(s.deps.Manage)
 	if s.jobs != nil { // the only error is that tracking is off
 		servers.Go(func() { s.readEach(ctx, deadline, s.tallies, "failing jobs", s.readFailing) })
 	}
@@ -121,7 +120,7 @@ func (s *failureScan) readEach(ctx context.Context, deadline time.Time, tallies 
 // readDead reads the oldest dead letters. Those that the query excludes count against the
 // budget too, because the broker has to deliver them.
 func (s *failureScan) readDead(ctx context.Context, tally *failureTally, budget *scanBudget) error {
-	letters, err := manage.OpenDeadLetters(ctx, s.service, tally.process.Name)
+	letters, err := manage.OpenDeadLetters(ctx, s.deps.Manage, tally.process.Name)
 	if errors.Is(err, errors.ErrUnsupported) {
 		// The process keeps no dead letters.
 		return nil
@@ -209,11 +208,10 @@ func (s *failureScan) isInPeriod(job tracking.Job) bool {
 
 // mayHoldFailures reports whether a process has a breaker that is not known to be closed.
 func (s *failureScan) mayHoldFailures(ctx context.Context, process *config.Process) bool {
-	breakers := s.service.Breakers
-	if breakers == nil || !process.CircuitBreaker.Enabled() {
+	if !process.CircuitBreaker.Enabled() {
 		return false
 	}
-	listed, err := breakers.List(ctx, process.Name)
+	listed, err := s.deps.Breakers.List(ctx, process.Name)
 	return err != nil || len(listed) > 0
 }
 

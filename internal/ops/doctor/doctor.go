@@ -16,7 +16,6 @@ import (
 	"github.com/goconsumer/consumer/internal/ops/describe"
 	"github.com/goconsumer/consumer/internal/ops/observe"
 	"github.com/goconsumer/consumer/internal/shared/supervision"
-	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/processes"
 	"github.com/goconsumer/consumer/transport"
 )
@@ -27,11 +26,17 @@ const doctorTimeout = time.Minute
 // searchPatience bounds the search for the queues of one transport.
 const searchPatience = 20 * time.Second
 
+// Deps are the parts of a program that the checks use. Each feature adds its own checks through Features.
+type Deps struct {
+	*host.Roles
+	Observe *observe.Deps
+}
+
 // Run checks the settings and brokers of the given processes and topics. It changes nothing.
-func Run(ctx context.Context, s *wiring.Service, picked, topics []*config.Process) ([]host.Finding, error) {
+func Run(ctx context.Context, deps *Deps, picked, topics []*config.Process) ([]host.Finding, error) {
 	described := make([]describe.ProcessInfo, len(picked))
 	for i, process := range picked {
-		info, err := describe.Process(s.Roles, process)
+		info, err := describe.Process(deps.Roles, process)
 		if err != nil {
 			return nil, err
 		}
@@ -44,7 +49,7 @@ func Run(ctx context.Context, s *wiring.Service, picked, topics []*config.Proces
 	var wg sync.WaitGroup
 	for i, process := range picked {
 		wg.Go(func() {
-			c := &checkup{service: s, Checkup: host.Checkup{Process: process}}
+			c := &checkup{deps: deps, Checkup: host.Checkup{Process: process}}
 			c.broker(bounded)
 			if slices.Contains(searched, process) {
 				c.unservedQueues(bounded)
@@ -53,7 +58,7 @@ func Run(ctx context.Context, s *wiring.Service, picked, topics []*config.Proces
 			c.changeOrder()
 			c.deadLetterStore(bounded)
 			c.deadLetterPolicy()
-			s.Features.DiagnoseFeatures(bounded, &c.Checkup)
+			deps.Features.DiagnoseFeatures(bounded, &c.Checkup)
 			c.handlers(described[i].Handlers)
 			c.shutdownTimeout()
 			results[i] = c.Findings
@@ -61,12 +66,12 @@ func Run(ctx context.Context, s *wiring.Service, picked, topics []*config.Proces
 	}
 	for i, topic := range topics {
 		wg.Go(func() {
-			c := &checkup{service: s, Checkup: host.Checkup{Process: topic}}
+			c := &checkup{deps: deps, Checkup: host.Checkup{Process: topic}}
 			c.broker(bounded)
 			results[len(picked)+i] = c.Findings
 		})
 	}
-	stalled := stalls(bounded, s.Features)
+	stalled := stalls(bounded, deps.Features)
 	wg.Wait()
 	return append([]host.Finding{}, append(slices.Concat(results...), stalled...)...), ctx.Err()
 }
@@ -84,11 +89,11 @@ func stalls(ctx context.Context, features *host.Features) (findings []host.Findi
 // checkup runs the checks of one process.
 type checkup struct {
 	host.Checkup
-	service *wiring.Service
+	deps *Deps
 }
 
 func (c *checkup) broker(ctx context.Context) {
-	_, diagnoser, err := host.DriverAs[transport.Diagnoser](c.service.Connections.OrTopic(), c.Process.Name, "doctor")
+	_, diagnoser, err := host.DriverAs[transport.Diagnoser](c.deps.Connections.OrTopic(), c.Process.Name, "doctor")
 	switch {
 	case errors.Is(err, host.ErrEmbedded):
 		c.Add("persistence", transport.SeverityDataLoss, "the broker is embedded",
@@ -96,10 +101,10 @@ func (c *checkup) broker(ctx context.Context) {
 		return
 	case errors.Is(err, errors.ErrUnsupported):
 		c.Add("broker", transport.SeverityInfo, err.Error(), "the broker's settings were not checked", "check its persistence settings yourself")
-		_, err = observe.Stats(ctx, c.service.Queues, c.Process.Name)
+		_, err = observe.Stats(ctx, c.deps.Queues, c.Process.Name)
 	case err == nil:
 		var findings []transport.Finding
-		findings, err = diagnoser.Diagnose(ctx, c.service.Binding(c.Process))
+		findings, err = diagnoser.Diagnose(ctx, c.deps.Binding(c.Process))
 		if err == nil && !slices.ContainsFunc(findings, func(f transport.Finding) bool { return f.Check == "connection" }) {
 			c.Add("connection", transport.SeverityOK, "connected and logged in", "", "")
 		}
@@ -118,7 +123,7 @@ func (c *checkup) unservedQueues(ctx context.Context) {
 	if slices.ContainsFunc(c.Findings, func(f host.Finding) bool { return f.Severity == transport.SeverityError }) {
 		return
 	}
-	found, searching, err := observe.SearchTransport(ctx, c.service, c.Process, searchPatience)
+	found, searching, err := observe.SearchTransport(ctx, c.deps.Observe, c.Process, searchPatience)
 	for _, queue := range found {
 		c.Add(check, transport.SeverityWarning, queue.String(), "they do not run", queue.Remedy())
 	}
@@ -139,7 +144,7 @@ func (c *checkup) deadLetterStore(ctx context.Context) {
 	if c.Process.DeadLetter.Driver == config.DeadSQL { // the databases feature checks it
 		return
 	}
-	if _, err := c.service.Queues.CountDead(ctx, c.Process, nil); err != nil {
+	if _, err := c.deps.Queues.CountDead(ctx, c.Process, nil); err != nil {
 		c.Failed("dead_letters", err, "failed jobs stay in the queue until the dead-letter store works")
 		return
 	}
@@ -147,9 +152,9 @@ func (c *checkup) deadLetterStore(ctx context.Context) {
 	if dead.Driver != supervision.DeadRedisList || dead.Transport == c.Process.Transport {
 		return
 	}
-	driver, _ := c.service.Connections.CurrentDriver(dead.Transport) // CountDead has reported any error
+	driver, _ := c.deps.Connections.CurrentDriver(dead.Transport) // CountDead has reported any error
 	if diagnoser, ok := driver.(transport.Diagnoser); ok {
-		findings, _ := diagnoser.Diagnose(ctx, core.Binding{Process: c.Process.Name, Queue: c.Process.Queue, Logger: c.service.Logger()})
+		findings, _ := diagnoser.Diagnose(ctx, core.Binding{Process: c.Process.Name, Queue: c.Process.Queue, Logger: c.deps.Logger()})
 		for _, f := range findings {
 			if f.Severity == transport.SeverityDataLoss {
 				c.Add("dead_letters", f.Severity, "transport "+dead.Transport+": "+f.Message, f.Consequence, f.Fix)
@@ -171,13 +176,13 @@ func (c *checkup) deadLetterPolicy() {
 }
 
 func (c *checkup) handlers(handlers []describe.HandlerInfo) {
-	isInWorker := c.service.Config().Path == "" // The config is from a manifest.
+	isInWorker := c.deps.Config().Path == "" // The config is from a manifest.
 	if len(handlers) == 0 && !isInWorker {
 		c.Add("handlers", transport.SeverityWarning, "this program has no handlers for the process",
 			"run refuses to start it", "add a handlers section, or use the program that has the Go handlers")
 	}
 	for _, handler := range handlers {
-		entry, _ := host.FindHandler(c.service.Config(), c.Process.Name, handler.Type)
+		entry, _ := host.FindHandler(c.deps.Config(), c.Process.Name, handler.Type)
 		_, command := host.HandlerKind(entry)
 		if problem, fix := host.CheckCommand(command); problem != "" {
 			c.Add("handlers", transport.SeverityError, "handler "+handler.Type+": "+problem, "jobs of this type cannot run", fix)

@@ -40,10 +40,10 @@ func (c *checkup) decoder(ctx context.Context) {
 
 // findUndecodable looks only at a log, which can be read without an effect on its workers.
 func (c *checkup) findUndecodable(ctx context.Context) (message queueops.PeekedMessage, found bool) {
-	if _, _, err := host.DriverAs[brokerops.Log](c.service.Connections, c.Process.Name, "peek"); err != nil {
+	if _, _, err := host.DriverAs[brokerops.Log](c.deps.Connections, c.Process.Name, "peek"); err != nil {
 		return message, false
 	}
-	next, _ := queueops.Peek(ctx, c.service.Roles, c.Process.Name, queueops.PeekQuery{Limit: sampledMessages}) // The check of the broker reports an error.
+	next, _ := queueops.Peek(ctx, c.deps.Roles, c.Process.Name, queueops.PeekQuery{Limit: sampledMessages}) // The check of the broker reports an error.
 	i := slices.IndexFunc(next, func(m queueops.PeekedMessage) bool { return m.Action == queueops.PeekWait })
 	if i < 0 {
 		return message, false

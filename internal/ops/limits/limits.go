@@ -8,25 +8,24 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/keylimit"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // Set replaces the value of a key.
-func Set(ctx context.Context, s *wiring.Service, process, key string, v keylimit.Value) error {
-	p, err := Process(ctx, s, process)
+func Set(ctx context.Context, deps *Deps, process, key string, v keylimit.Value) error {
+	p, err := Process(ctx, deps, process)
 	if err != nil {
 		return err
 	}
-	return s.KeyLimits.Set(ctx, p, key, v)
+	return deps.KeyLimits.Set(ctx, p, key, v)
 }
 
 // Amend is Set that keeps the key's other limit, if the process still has that.
-func Amend(ctx context.Context, s *wiring.Service, process, key string, v keylimit.Value) error {
-	p, err := Process(ctx, s, process)
+func Amend(ctx context.Context, deps *Deps, process, key string, v keylimit.Value) error {
+	p, err := Process(ctx, deps, process)
 	if err != nil {
 		return err
 	}
-	values, err := s.KeyLimits.Read(ctx, process)
+	values, err := deps.KeyLimits.Read(ctx, process)
 	if err != nil {
 		return err
 	}
@@ -37,33 +36,33 @@ func Amend(ctx context.Context, s *wiring.Service, process, key string, v keylim
 		v.Rate = values[key].Rate
 		v.Per = values[key].Per
 	}
-	return s.KeyLimits.Set(ctx, p, key, v)
+	return deps.KeyLimits.Set(ctx, p, key, v)
 }
 
 // Reset returns a key to the limits of its process.
-func Reset(ctx context.Context, s *wiring.Service, process, key string) error {
-	_, err := Process(ctx, s, process)
+func Reset(ctx context.Context, deps *Deps, process, key string) error {
+	_, err := Process(ctx, deps, process)
 	if err != nil {
 		return err
 	}
-	return s.KeyLimits.Reset(ctx, process, key)
+	return deps.KeyLimits.Reset(ctx, process, key)
 }
 
 // Process returns the settings of a process. A client without a config file need not repeat the limits of its workers,
 // so it takes them from their manifest.
-func Process(ctx context.Context, s *wiring.Service, name string) (*config.Process, error) {
+func Process(ctx context.Context, deps *Deps, name string) (*config.Process, error) {
 	if name == "" {
 		return nil, host.Errorf(host.ErrInvalid, "the queue name is empty")
 	}
-	p, err := s.Process(name)
+	p, err := deps.Process(name)
 	if err != nil {
 		return nil, err
 	}
 	hasLimit := p.ConcurrencyLimit.Limit > 0 || p.RateLimit.Limit > 0
-	if hasLimit || s.Config().Path != "" || !s.Stores.InFleet() {
+	if hasLimit || deps.Config().Path != "" || !deps.Stores.InFleet() {
 		return p, nil
 	}
-	stored, err := s.Manifests.Process(ctx, name)
+	stored, err := deps.Manifests.Process(ctx, name)
 	switch {
 	case err != nil:
 		return nil, err
@@ -72,7 +71,7 @@ func Process(ctx context.Context, s *wiring.Service, name string) (*config.Proce
 		merged.ConcurrencyLimit = stored.ConcurrencyLimit
 		merged.RateLimit = stored.RateLimit
 		return &merged, nil
-	case s.Config().Process(name) != nil:
+	case deps.Config().Process(name) != nil:
 		return p, nil
 	}
 	return nil, host.Errorf(errors.ErrUnsupported, "no worker from consumer.NewWorker has stored the settings of queue %s: "+

@@ -1,4 +1,4 @@
-package limits
+package limits_test
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/feature/keylimit"
+	"github.com/goconsumer/consumer/internal/ops/limits"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
@@ -75,7 +76,7 @@ func (s *site) push(n int, tenant string, takes time.Duration) {
 
 func (s *site) set(key string, v keylimit.Value) {
 	s.T.Helper()
-	testenv.Must(s.T, Set(s.T.Context(), s.client, "p", key, v))
+	testenv.Must(s.T, limits.Set(s.T.Context(), s.client.ForLimits(), "p", key, v))
 }
 
 func (s *site) want(after time.Duration, counts map[string]int, tenant string, want int) {
@@ -103,7 +104,7 @@ func TestAKeysConcurrencyRisesAndFallsOnAllHosts(t *testing.T) {
 		s.set("7", keylimit.Value{Concurrency: 1})
 		s.want(2*time.Second, s.running, "other", 3)
 		s.want(20*time.Second, s.running, "7", 1)
-		testenv.Must(t, Reset(t.Context(), s.client, "p", "7"))
+		testenv.Must(t, limits.Reset(t.Context(), s.client.ForLimits(), "p", "7"))
 		s.want(2*time.Second, s.running, "7", 2)
 	})
 }
@@ -168,9 +169,9 @@ func TestTheListHasBusyKeysAndThenIdleOnesWithAValue(t *testing.T) {
 		s.push(3, `"`+long+`2"`, time.Minute)
 		s.push(2, `"slow"`, 0)
 		sim.Advance(3 * time.Second)
-		expect := func(q Query, want ...string) {
+		expect := func(q limits.Query, want ...string) {
 			t.Helper()
-			all, err := List(t.Context(), s.client, q)
+			all, err := limits.List(t.Context(), s.client.ForLimits(), q)
 			testenv.Must(t, err)
 			var got []string
 			for _, usage := range all {
@@ -182,8 +183,8 @@ func TestTheListHasBusyKeysAndThenIdleOnesWithAValue(t *testing.T) {
 				t.Errorf("%+v lists %q, want %q", q, got, want)
 			}
 		}
-		expect(Query{Idle: 2}, "conc kkkk 2/0 own=false waiting=1", "conc idle 9/0 own=true waiting=0", "conc kkkk 5/0 own=true waiting=0",
+		expect(limits.Query{Idle: 2}, "conc kkkk 2/0 own=false waiting=1", "conc idle 9/0 own=true waiting=0", "conc kkkk 5/0 own=true waiting=0",
 			"rate slow 1/30 own=true waiting=1", "rate idle 6/60 own=true waiting=0")
-		expect(Query{Key: "zz"}, "conc zz 8/0 own=true waiting=0", "rate zz 1000/1 own=false waiting=0")
+		expect(limits.Query{Key: "zz"}, "conc zz 8/0 own=true waiting=0", "rate zz 1000/1 own=false waiting=0")
 	})
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/ratelimit"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
-	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // DefaultIdle is the usual Query.Idle.
@@ -60,10 +59,10 @@ type KeyUsage struct {
 }
 
 // List returns the limits of processes, with the concurrency limit of each before its rate limit.
-func List(ctx context.Context, s *wiring.Service, q Query) ([]Usage, error) {
-	selected := s.Config().Processes
+func List(ctx context.Context, deps *Deps, q Query) ([]Usage, error) {
+	selected := deps.Config().Processes
 	if q.Process != "" {
-		p, err := Process(ctx, s, q.Process)
+		p, err := Process(ctx, deps, q.Process)
 		if err != nil {
 			return nil, err
 		}
@@ -71,7 +70,7 @@ func List(ctx context.Context, s *wiring.Service, q Query) ([]Usage, error) {
 	}
 	all := []Usage{}
 	for _, p := range selected {
-		usage, err := listProcess(ctx, s, p, q)
+		usage, err := listProcess(ctx, deps, p, q)
 		if err != nil {
 			return nil, err
 		}
@@ -83,34 +82,34 @@ func List(ctx context.Context, s *wiring.Service, q Query) ([]Usage, error) {
 	return all, nil
 }
 
-func listProcess(ctx context.Context, s *wiring.Service, p *config.Process, q Query) (all []Usage, err error) {
+func listProcess(ctx context.Context, deps *Deps, p *config.Process, q Query) (all []Usage, err error) {
 	if p.ConcurrencyLimit.Limit == 0 && p.RateLimit.Limit == 0 {
 		return nil, nil
 	}
-	values, err := s.KeyLimits.Read(ctx, p.Name)
+	values, err := deps.KeyLimits.Read(ctx, p.Name)
 	if err != nil {
 		return nil, fmt.Errorf("read the limits of %s: %w", p.Name, err)
 	}
 	if p.ConcurrencyLimit.Limit > 0 {
-		busy, err := s.Concurrency.Busiest(ctx, p, q.Key)
+		busy, err := deps.Concurrency.Busiest(ctx, p, q.Key)
 		if err != nil {
 			return nil, err
 		}
 		all = append(all, concurrencyOf(p).describe(values, busy, q))
 	}
 	if p.RateLimit.Limit > 0 {
-		all = append(all, rateOf(p).describe(values, waitingForTokens(ctx, s, p), q))
+		all = append(all, rateOf(p).describe(values, waitingForTokens(ctx, deps, p), q))
 	}
 	return all, nil
 }
 
 // waitingForTokens is empty if the hosts' reports are unknown.
-func waitingForTokens(ctx context.Context, s *wiring.Service, p *config.Process) []concurrency.KeyUsage {
-	held, _ := s.Waiting.Read(ctx, p.Name)
+func waitingForTokens(ctx context.Context, deps *Deps, p *config.Process) []concurrency.KeyUsage {
+	held, _ := deps.Waiting.Read(ctx, p.Name)
 	if held == nil || held.Jobs == 0 {
 		return nil
 	}
-	recounted, _ := s.Concurrency.Recount(ctx, p)
+	recounted, _ := deps.Concurrency.Recount(ctx, p)
 	return concurrency.WaitingKeys(cmp.Or(recounted.Waiting, held), ratelimit.Reason, p.RateLimit.By)
 }
 

@@ -1,4 +1,4 @@
-package manage
+package manage_test
 
 import (
 	"cmp"
@@ -15,6 +15,7 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/ops/manage"
 	"github.com/goconsumer/consumer/internal/recordstore"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/testenv"
@@ -85,7 +86,7 @@ func (s *site) crashImport() {
 	s.Features = append(s.Features, wired.Named("checkpoint")...)
 	s.Config += "state: {store: memory}\n"
 	s.client = s.OpenForTest(sim.Program{Role: host.RoleClient})
-	s.jobs, _ = JobsOf(s.client)
+	s.jobs, _ = manage.JobsOf(s.client.ForManage())
 	s.publish("j", "import", 0)
 	_, kill := s.startImporter()
 	sim.Advance(5500 * time.Millisecond)
@@ -98,9 +99,9 @@ func TestActionsKeepTheCheckpointOfACrashedJob(t *testing.T) {
 		"reschedule": func(ctx context.Context, s *site) error { return s.jobs.Reschedule(ctx, "j", time.Now()) },
 		"priority":   func(ctx context.Context, s *site) error { return s.jobs.SetPriority(ctx, "j", core.PriorityNormal) },
 		"empty and retry in bulk": func(ctx context.Context, s *site) error {
-			_, err := Empty(ctx, s.client, "p", tracking.ActionOptions{})
+			_, err := manage.Empty(ctx, s.client.ForManage(), "p", tracking.ActionOptions{})
 			testenv.Must(s.T, err)
-			_, err = s.jobs.Apply(ctx, ActionRetry, tracking.Selection{State: tracking.StateDiscarded}, tracking.ActionOptions{})
+			_, err = s.jobs.Apply(ctx, manage.ActionRetry, tracking.Selection{State: tracking.StateDiscarded}, tracking.ActionOptions{})
 			return err
 		},
 		"cancel, and retry after the drop": func(ctx context.Context, s *site) error {

@@ -50,14 +50,14 @@ func (b BlockedKeys) WhyWaiting(job *core.Job) string {
 // Show is Get for a person. It asks the broker whether a job that looks ready waits behind a blocked key.
 func (j *Jobs) Show(ctx context.Context, id string) (tracking.Job, error) {
 	job, err := j.Get(ctx, id)
-	process := j.service.Config().Process(job.Process)
+	process := j.deps.Config().Process(job.Process)
 	if err != nil || process == nil || job.State != tracking.StateInactive || job.Reason != "" {
 		return job, err
 	}
 	body, _ := json.Marshal(map[string]any{"jobId": job.ID, "jobType": job.Type, "payload": job.Payload, "meta": job.Meta})
 	envelope, unreadable := core.Decode(body)
 	if unreadable == nil {
-		job.Reason = ReadBlockedKeys(ctx, j.service.Queues, process).WhyWaiting(envelope)
+		job.Reason = ReadBlockedKeys(ctx, j.deps.Queues, process).WhyWaiting(envelope)
 	}
 	return job, nil
 }

@@ -89,28 +89,28 @@ func (j *Jobs) Apply(ctx context.Context, action Action, s tracking.Selection, o
 		allowed := strings.Join(StateLabels(action.states()), ", ")
 		return tracking.ActionReport{}, host.Errorf(tracking.ErrInvalid, "%s does not apply to %s jobs, only to %s", action, q.State.Label(), allowed)
 	}
-	j.service.Inserts.ReviewJobs(ctx, j.Tracker, s.Process, s.IDs...)
+	j.deps.Inserts.ReviewJobs(ctx, j.Tracker, s.Process, s.IDs...)
 	selectsWaiting := slices.Contains([]tracking.State{"", tracking.StateInactive, tracking.StateDelayed}, q.State)
 	if s.IDs == nil && selectsWaiting && action != ActionRetry {
-		j.service.Inserts.ReviewAll(ctx, j.Tracker, s.Process)
+		j.deps.Inserts.ReviewAll(ctx, j.Tracker, s.Process)
 	}
 	if selectsWaiting && action != ActionRetry {
 		if err := j.recordUnseen(ctx, s.Process, s.IDs...); err != nil {
 			return tracking.ActionReport{}, err
 		}
 	}
-	b := &bulk{Jobs: j.DroppingCheckpoint(opts.DropCheckpoint), action: action, opts: opts, erasure: newErasure(j.service)}
+	b := &bulk{Jobs: j.DroppingCheckpoint(opts.DropCheckpoint), action: action, opts: opts, erasure: newErasure(j.deps)}
 	if opts.DryRun {
 		err = b.apply(ctx, s, q)
 		b.report.Kept = b.erasure.kept(ctx)
 	} else {
-		finished := logAction(ctx, j.service.Settings, string(action), opts.Limit, selectionAttr(s))
+		finished := logAction(ctx, j.deps.Settings, string(action), opts.Limit, selectionAttr(s))
 		err = b.apply(ctx, s, q)
 		b.report.Kept = b.erasure.kept(ctx)
 		finished(b.report, err)
 	}
 	if err == nil && b.report.Done+b.report.Failed == 0 && s.Process != "" {
-		_, err = j.service.Process(s.Process) // probably misspelt
+		_, err = j.deps.Process(s.Process) // probably misspelt
 	}
 	return b.report, err
 }
@@ -191,7 +191,7 @@ func (b *bulk) each(ctx context.Context, s tracking.Selection, visit func([]trac
 }
 
 func (b *bulk) run(ctx context.Context, s tracking.Selection) error {
-	b.withdrawn = newLibraryJobs(b.service.Roles, b.Tracker)
+	b.withdrawn = newLibraryJobs(b.deps, b.Tracker)
 	defer b.withdrawn.eraseStale(ctx)
 	err := b.each(ctx, s, func(refs []track.Ref) error {
 		var blocking []track.Ref
@@ -250,7 +250,7 @@ func (b *bulk) change(ctx context.Context, refs []track.Ref) (err error) {
 		b.noteWithdrawn(ctx, refs, errs)
 	case ActionCancel:
 		errs, err = b.Actions.CancelAll(ctx, refs)
-		err = cmp.Or(err, newLibraryJobs(b.service.Roles, b.Tracker, refs...).cancelRecords(ctx))
+		err = cmp.Or(err, newLibraryJobs(b.deps, b.Tracker, refs...).cancelRecords(ctx))
 		b.noteWithdrawn(ctx, refs, errs)
 	case ActionRemove:
 		errs, err = b.erasure.remove(ctx, b.Tracker, refs)

@@ -52,7 +52,7 @@ func (b *bulk) changeLetters(ctx context.Context, refs []track.Ref) ([]track.Ref
 	if b.action == ActionRetry {
 		pass = b.replayLetters
 	}
-	all, unreachable := allDeadLetters(ctx, b.service, refs[0].Process)
+	all, unreachable := allDeadLetters(ctx, b.deps, refs[0].Process)
 	for _, letters := range all {
 		if err := cmp.Or(ctx.Err(), letters.awaitLetters(ctx, refs)); err != nil {
 			return nil, err

@@ -12,7 +12,6 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/processes"
 )
 
@@ -23,34 +22,34 @@ type DeadLetters struct {
 	// Log makes every replay and purge log its filter and counts.
 	Log bool
 
-	service *wiring.Service
+	deps *Deps
 }
 
 // OpenDeadLetters opens the dead letters of a process, wherever its config keeps them. The
 // error wraps errors.ErrUnsupported if they cannot be read.
-func OpenDeadLetters(ctx context.Context, s *wiring.Service, name string) (*DeadLetters, error) {
-	process, err := s.Process(name)
+func OpenDeadLetters(ctx context.Context, deps *Deps, name string) (*DeadLetters, error) {
+	process, err := deps.Process(name)
 	if err != nil {
 		return nil, err
 	}
-	store, err := s.Queues.DeadStore(ctx, process)
+	store, err := deps.Queues.DeadStore(ctx, process)
 	if err != nil {
 		return nil, err
 	}
-	return &DeadLetters{Process: process, Store: store, service: s}, nil
+	return &DeadLetters{Process: process, Store: store, deps: deps}, nil
 }
 
 // allDeadLetters opens the dead letters of a process at its present address, and then at its previous ones. A process that
 // is unknown or keeps none has none. An error comes with those that could be opened.
-func allDeadLetters(ctx context.Context, s *wiring.Service, name string) (all []*DeadLetters, _ error) {
-	queues, failures := s.Queues.WithPrevious(ctx, name)
+func allDeadLetters(ctx context.Context, deps *Deps, name string) (all []*DeadLetters, _ error) {
+	queues, failures := deps.Queues.WithPrevious(ctx, name)
 	if errors.Is(failures, host.ErrUnknownProcess) {
 		return nil, nil
 	}
 	for _, queue := range queues {
-		store, err := s.Queues.DeadStore(ctx, queue)
+		store, err := deps.Queues.DeadStore(ctx, queue)
 		if err == nil {
-			all = append(all, &DeadLetters{Process: queue, Store: store, service: s})
+			all = append(all, &DeadLetters{Process: queue, Store: store, deps: deps})
 		} else if !errors.Is(err, errors.ErrUnsupported) {
 			failures = errors.Join(failures, err)
 		}
@@ -162,7 +161,7 @@ func AsDelivered(ctx context.Context, process *config.Process, job *core.Job) (*
 
 // Own excludes the entries of other processes that share the store.
 func (d *DeadLetters) Own(filter deadletter.Filter) deadletter.Filter {
-	return OwnDeadLetters(d.service.Settings, d.Process, filter)
+	return OwnDeadLetters(d.deps.Settings, d.Process, filter)
 }
 
 // OwnDeadLetters is DeadLetters.Own for any of the queues of a process.

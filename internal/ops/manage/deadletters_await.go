@@ -33,7 +33,7 @@ func (d *DeadLetters) awaitNamed(ctx context.Context, filter deadletter.Filter) 
 	if filter.ID != "" {
 		ids = []string{filter.ID}
 	}
-	tracker := d.service.Tracker
+	tracker := d.deps.Tracker
 	// A ref comes from a letter that has been stored.
 	if len(ids) == 0 || filter.Refs != "" || tracker == nil || !tracker.Healthy() {
 		return nil
@@ -83,7 +83,7 @@ func endedWithin(refs []track.Ref, span time.Duration, now time.Time) (recent []
 
 // isAllSettled reports whether the broker knows that no worker holds a job of the process.
 func (d *DeadLetters) isAllSettled(ctx context.Context) bool {
-	stats, err := d.service.Queues.Inspect(ctx, d.Process.Name)
+	stats, err := d.deps.Queues.Inspect(ctx, d.Process.Name)
 	traits := d.Process.Traits
 	countsAllHosts := stats.InFlight != nil && !stats.InFlightIsLocal && !traits.LateCounts && !traits.ReadyIncludesInFlight
 	return err == nil && countsAllHosts && *stats.InFlight == 0

@@ -25,7 +25,7 @@ func (d *DeadLetters) logAction(ctx context.Context, action, to string, filter d
 	if to != "" && to != d.Process.Name {
 		selection = append(selection, slog.String("to", to))
 	}
-	end := logAction(ctx, d.service.Settings, action, filter.Limit, slog.GroupAttrs("filter", selection...))
+	end := logAction(ctx, d.deps.Settings, action, filter.Limit, slog.GroupAttrs("filter", selection...))
 	return func(done, skipped int, err error) {
 		end(tracking.ActionReport{Done: done, Skipped: skipped, Incomplete: errors.Is(err, deadletter.ErrUnconfirmed)}, err)
 	}

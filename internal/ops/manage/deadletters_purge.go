@@ -22,9 +22,9 @@ type purging struct {
 
 func (d *DeadLetters) purge(ctx context.Context, p purging, filter deadletter.Filter, opts deadops.PurgeOptions) (purged int, err error) {
 	p.Store = d.Store
-	p.log = d.service.Logger()
+	p.log = d.deps.Logger()
 	change := host.Change{Kind: host.Erase, Place: host.InDeadLetters, Process: d.Process.Name, KeepsRecords: p.keepsRecords}
-	err = d.service.Features.Change(ctx, change, func(path *host.Path) (err error) {
+	err = d.deps.Features.Change(ctx, change, func(path *host.Path) (err error) {
 		p.path = path
 		purged, err = deadops.Purge(ctx, &p, d.Own(filter), opts)
 		return err

@@ -25,11 +25,11 @@ type replayTarget struct {
 }
 
 func (d *DeadLetters) openTarget(ctx context.Context, to string) (*replayTarget, error) {
-	process, err := d.service.Process(cmp.Or(to, d.Process.Name))
+	process, err := d.deps.Process(cmp.Or(to, d.Process.Name))
 	if err != nil {
 		return nil, err
 	}
-	port, err := d.service.Publishers.Port(ctx, process.Name)
+	port, err := d.deps.Publishers.Port(ctx, process.Name)
 	return &replayTarget{source: d, process: process, port: port, unconfirmed: map[string][]*host.ChangedJob{}}, err
 }
 
@@ -43,7 +43,7 @@ func (t *replayTarget) replay(ctx context.Context, filter deadletter.Filter, pay
 		change.Kind = host.Edit
 	}
 	var commitErr error
-	err = t.source.service.Features.Change(ctx, change, func(path *host.Path) (err error) {
+	err = t.source.deps.Features.Change(ctx, change, func(path *host.Path) (err error) {
 		onPath := opts
 		onPath.Check = func(dead *core.Job) error { return t.begin(ctx, path, dead, opts.DryRun) }
 		onPath.Replayed = func(job *core.Job) {

@@ -11,14 +11,13 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport"
 )
 
 // emptying is one call of Empty.
 type emptying struct {
-	service *wiring.Service
+	deps    *Deps
 	process *config.Process
 	tracker *track.Tracker // nil if tracking is off
 	path    *host.Path
@@ -29,22 +28,22 @@ type emptying struct {
 // Empty deletes the ready and delayed jobs of a process. Jobs that a worker holds and dead letters
 // stay. Messages of cancelled jobs are deleted too, but not counted. If ctx ends, Empty finishes its
 // current batch and returns the context's error.
-func Empty(ctx context.Context, s *wiring.Service, name string, opts tracking.ActionOptions) (tracking.ActionReport, error) {
-	process, drainer, err := host.DriverAs[transport.Drainer](s.Connections, name, "empty")
+func Empty(ctx context.Context, deps *Deps, name string, opts tracking.ActionOptions) (tracking.ActionReport, error) {
+	process, drainer, err := host.DriverAs[transport.Drainer](deps.Connections, name, "empty")
 	err = cmp.Or(checkActionLimit(opts.Limit), err)
 	if err != nil {
 		return tracking.ActionReport{}, err
 	}
-	e := &emptying{service: s, process: process, opts: opts}
-	if jobs, err := JobsOf(s); err == nil {
+	e := &emptying{deps: deps, process: process, opts: opts}
+	if jobs, err := JobsOf(deps); err == nil {
 		e.tracker = jobs.Tracker
-	} else if s.Config().Tracking != nil {
+	} else if deps.Config().Tracking != nil {
 		// Without the tracker, the records of the deleted jobs would stay in a waiting state.
 		return e.report, host.Errorf(host.ErrEmbedded, "%w", err)
 	}
 	checker, exclusive := drainer.(brokerops.DrainChecker)
 	if exclusive {
-		if err := checker.CheckDrain(ctx, s.Binding(process)); errors.Is(err, brokerops.ErrQueueInUse) {
+		if err := checker.CheckDrain(ctx, deps.Binding(process)); errors.Is(err, brokerops.ErrQueueInUse) {
 			return e.report, host.Errorf(tracking.ErrWrongState, "process %s cannot be emptied: %w", name, err)
 		} else if err != nil {
 			return e.report, err
@@ -54,8 +53,8 @@ func Empty(ctx context.Context, s *wiring.Service, name string, opts tracking.Ac
 	if err != nil || opts.DryRun {
 		return tracking.ActionReport{Done: min(jobs, e.room()), Incomplete: err == nil && !complete}, err
 	}
-	finished := logAction(ctx, s.Settings, "empty", opts.Limit, slog.Group("filter", "process", name))
-	err = s.Features.Change(ctx, host.Change{Kind: host.Empty, Process: name}, func(path *host.Path) error {
+	finished := logAction(ctx, deps.Settings, "empty", opts.Limit, slog.Group("filter", "process", name))
+	err = deps.Features.Change(ctx, host.Change{Kind: host.Empty, Process: name}, func(path *host.Path) error {
 		e.path = path
 		err := e.drain(ctx, drainer, stale)
 		if err != nil || exclusive {
@@ -74,7 +73,7 @@ func Empty(ctx context.Context, s *wiring.Service, name string, opts tracking.Ac
 // count returns the waiting jobs, and the further messages that belong to cancelled jobs. Unless complete is
 // set, jobs is a lower bound, which no caller may take for a limit.
 func (e *emptying) count(ctx context.Context) (jobs, stale int, complete bool, err error) {
-	stats, err := e.service.Queues.Inspect(ctx, e.process.Name)
+	stats, err := e.deps.Queues.Inspect(ctx, e.process.Name)
 	if errors.Is(err, host.ErrNoCounts) {
 		return 0, 0, false, nil
 	}
@@ -83,7 +82,7 @@ func (e *emptying) count(ctx context.Context) (jobs, stale int, complete bool, e
 	}
 	sum := func() int { return int(*cmp.Or(stats.Ready, new(int64)) + *cmp.Or(stats.Delayed, new(int64))) }
 	messages := sum()
-	e.service.Queues.Recount(ctx, e.process.Name, &stats)
+	e.deps.Queues.Recount(ctx, e.process.Name, &stats)
 	stale = max(messages-sum(), 0)
 	if stats.Counted > 0 {
 		return max(int(stats.Counted)-stale, 0), stale, false, nil
@@ -106,7 +105,7 @@ func (e *emptying) drain(ctx context.Context, drainer transport.Drainer, stale i
 		}
 		deleted := e.report.Done
 		var refusal error
-		err := drainer.Drain(work, e.service.Binding(e.process), asked, func(batch []transport.StoredJob) error {
+		err := drainer.Drain(work, e.deps.Binding(e.process), asked, func(batch []transport.StoredJob) error {
 			seen += len(batch)
 			deleted = e.report.Done
 			// The driver has deleted the previous batch.
@@ -173,7 +172,7 @@ func (e *emptying) cancelUnreachable(ctx context.Context) (err error) {
 		if e.tracker == nil || e.room() == 0 || err != nil {
 			break
 		}
-		b := &bulk{Jobs: &Jobs{Tracker: e.tracker, service: e.service}, action: ActionCancel, report: e.report}
+		b := &bulk{Jobs: &Jobs{Tracker: e.tracker, deps: e.deps}, action: ActionCancel, report: e.report}
 		b.opts = tracking.ActionOptions{Limit: e.room(), Progress: e.opts.Progress}
 		err = b.run(ctx, tracking.Selection{Process: e.process.Name, State: state})
 		e.report = b.report

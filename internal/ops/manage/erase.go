@@ -13,7 +13,6 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/setuperr"
-	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -23,7 +22,7 @@ const dropTime = 3 * time.Second
 // erasure deletes the copies of jobs, and notes those that it cannot delete.
 type erasure struct {
 	*host.Erasure
-	service *wiring.Service
+	deps *Deps
 	// processes has the names of those whose jobs were removed.
 	processes map[string]bool
 	// undeletable has the latest due time of each process whose broker cannot delete a message.
@@ -34,8 +33,8 @@ type erasure struct {
 	owned map[string]bool
 }
 
-func newErasure(s *wiring.Service) *erasure {
-	e := &erasure{service: s, processes: map[string]bool{}, undeletable: map[string]time.Time{}, owned: map[string]bool{}}
+func newErasure(deps *Deps) *erasure {
+	e := &erasure{deps: deps, processes: map[string]bool{}, undeletable: map[string]time.Time{}, owned: map[string]bool{}}
 	e.Erasure = &host.Erasure{EraseJobs: e.eraseOwned}
 	return e
 }
@@ -55,7 +54,7 @@ func (e *erasure) remove(ctx context.Context, tracker *track.Tracker, refs []tra
 	failAll := func(err error) ([]error, error) { return slices.Repeat([]error{err}, len(refs)), err }
 	removal, err := tracker.Actions.BeginRemoval(ctx, refs)
 	if err == nil {
-		err = newLibraryJobs(e.service.Roles, tracker, refs...).cancelRecords(ctx)
+		err = newLibraryJobs(e.deps, tracker, refs...).cancelRecords(ctx)
 	}
 	if err != nil {
 		return failAll(err)
@@ -80,7 +79,7 @@ func (e *erasure) remove(ctx context.Context, tracker *track.Tracker, refs []tra
 		e.noteRemoved(ref)
 	}
 	errs, err := removal.Finish(ctx, cleared...)
-	removed := newLibraryJobs(e.service.Roles, tracker)
+	removed := newLibraryJobs(e.deps, tracker)
 	for i, ref := range refs {
 		if errs[i] == nil {
 			removed.add(ref)
@@ -101,7 +100,7 @@ func isOutOfReach(err error) bool {
 
 // eraseMessages deletes the messages of cancelled jobs from a queue, and reports whether none is left.
 func (e *erasure) eraseMessages(ctx context.Context, name string, due time.Time, covers func(*core.Job) bool) (isClear bool, _ error) {
-	held, err := sweep{roles: e.service.Roles, change: e.recordedChange(host.InQueue, name), covers: covers}.untilDropped(ctx)
+	held, err := sweep{deps: e.deps, change: e.recordedChange(host.InQueue, name), covers: covers}.untilDropped(ctx)
 	switch {
 	case isOutOfReach(err):
 		if !due.Before(e.undeletable[name]) {
@@ -109,7 +108,7 @@ func (e *erasure) eraseMessages(ctx context.Context, name string, due time.Time,
 		}
 		if !errors.Is(err, errors.ErrUnsupported) {
 			// The removal of one job in Go or over REST has no report for the note.
-			e.service.Logger().Warn("tracking.message_not_erased", "process", name, "error", host.Masked(err))
+			e.deps.Logger().Warn("tracking.message_not_erased", "process", name, "error", host.Masked(err))
 			e.NoteKept("the messages of %s cannot be erased: %s", name, host.Masked(err))
 		}
 		return false, nil
@@ -165,7 +164,7 @@ func (e *erasure) eraseTraces(ctx context.Context, removal *track.Removal, refs 
 
 func (e *erasure) announceRecords(ctx context.Context, byProcess map[string][]*host.ChangedJob) (failures error) {
 	for process, jobs := range byProcess {
-		err := e.service.Features.Change(ctx, e.recordedChange(host.InRecords, process), func(path *host.Path) error { return path.Begin(ctx, jobs) })
+		err := e.deps.Features.Change(ctx, e.recordedChange(host.InRecords, process), func(path *host.Path) error { return path.Begin(ctx, jobs) })
 		failures = errors.Join(failures, err)
 	}
 	return failures

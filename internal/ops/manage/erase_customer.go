@@ -6,26 +6,25 @@ import (
 
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/jobmatch"
-	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
 
 // Erase deletes everything that meets the conditions in where: schedules, outbox rows, workflows, records, messages and
 // dead letters. It goes on after a server has failed, and returns the errors at its end. It is safe to repeat.
-func Erase(ctx context.Context, s *wiring.Service, where string, dryRun bool) (host.ErasureReport, error) {
-	e := newErasure(s)
+func Erase(ctx context.Context, deps *Deps, where string, dryRun bool) (host.ErasureReport, error) {
+	e := newErasure(deps)
 	err := e.setFilter(where, dryRun)
 	if err != nil {
 		return e.Report, err
 	}
 	finished := func(tracking.ActionReport, error) {}
 	if !dryRun {
-		finished = logAction(ctx, s.Settings, "erase", 0, selectionAttr(tracking.Selection{Where: where}))
+		finished = logAction(ctx, deps.Settings, "erase", 0, selectionAttr(tracking.Selection{Where: where}))
 	}
 	// The features go first, because they would publish further jobs.
-	featuresErr := s.Features.Search(ctx, e.Erasure)
+	featuresErr := deps.Features.Search(ctx, e.Erasure)
 	err = errors.Join(featuresErr, e.eraseJobs(ctx))
-	if s.Config().Path == "" {
+	if deps.Config().Path == "" {
 		e.NoteUnsearched("any queue that this program does not declare, and that has no record")
 	}
 	e.noteBrokers(ctx)
@@ -35,8 +34,8 @@ func Erase(ctx context.Context, s *wiring.Service, where string, dryRun bool) (h
 }
 
 // EraseWith runs one feature's part of an erasure. where may be empty.
-func EraseWith(ctx context.Context, s *wiring.Service, where string, dryRun bool, part func(*host.Erasure) error) (_ host.ErasureReport, err error) {
-	e := newErasure(s)
+func EraseWith(ctx context.Context, deps *Deps, where string, dryRun bool, part func(*host.Erasure) error) (_ host.ErasureReport, err error) {
+	e := newErasure(deps)
 	e.DryRun = dryRun
 	if where != "" {
 		err = e.setFilter(where, dryRun)
@@ -60,13 +59,13 @@ func (e *erasure) setFilter(where string, dryRun bool) error {
 }
 
 func (e *erasure) eraseJobs(ctx context.Context) (failures error) {
-	jobs, untracked := JobsOf(e.service)
+	jobs, untracked := JobsOf(e.deps)
 	if untracked == nil {
 		// With a record, the job of a library is removed from that library too.
 		failures = jobs.recordUnseen(ctx, "")
 	} else {
-		jobs = &Jobs{service: e.service}
-		if e.service.Config().Tracking != nil {
+		jobs = &Jobs{deps: e.deps}
+		if e.deps.Config().Tracking != nil {
 			failures = untracked
 		}
 	}

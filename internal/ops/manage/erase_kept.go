@@ -19,7 +19,7 @@ func (e *erasure) noteHeld(process string) {
 
 func (e *erasure) noteRemoved(ref track.Ref) {
 	e.processes[ref.Process] = true
-	process := e.service.Config().Process(ref.Process)
+	process := e.deps.Config().Process(ref.Process)
 	if process != nil && process.CancelNotices && !ref.State.Finished() {
 		e.NoteKept("the cancel notices of %s have the payloads until a worker has handled them", ref.Process)
 	}
@@ -46,7 +46,7 @@ func (e *erasure) noteBrokers(ctx context.Context) {
 		e.NoteKept("the waiting messages of %s stay at the broker until a worker drops them %s", name, when)
 	}
 	for name := range e.processes {
-		queues, _ := e.service.Queues.WithPrevious(ctx, name) // The erasure has reported an error.
+		queues, _ := e.deps.Queues.WithPrevious(ctx, name) // The erasure has reported an error.
 		for _, queue := range queues {
 			e.noteRetention(ctx, queue)
 		}
@@ -54,12 +54,12 @@ func (e *erasure) noteBrokers(ctx context.Context) {
 }
 
 func (e *erasure) noteRetention(ctx context.Context, queue *config.Process) {
-	driver, _ := e.service.Connections.CurrentDriver(queue.Transport)
+	driver, _ := e.deps.Connections.CurrentDriver(queue.Transport)
 	retainer, retains := driver.(brokerops.Retainer)
 	if !retains {
 		return
 	}
-	text, err := retainer.DescribeRetention(ctx, e.service.Binding(queue))
+	text, err := retainer.DescribeRetention(ctx, e.deps.Binding(queue))
 	if err != nil {
 		text = fmt.Sprintf("the broker keeps the messages of %s until their retention ends, which cannot be read: %s", queue.Name, host.Masked(err))
 	}

@@ -49,7 +49,7 @@ func (e *erasure) eraseOwned(ctx context.Context, jobs host.OwnedJobs) error {
 }
 
 func (e *erasure) eraseOwnedRecords(ctx context.Context, owned host.OwnedJobs) error {
-	jobs, untracked := JobsOf(e.service)
+	jobs, untracked := JobsOf(e.deps)
 	if untracked != nil {
 		return nil
 	}
@@ -68,21 +68,21 @@ func (e *erasure) eraseOwnedRecords(ctx context.Context, owned host.OwnedJobs) e
 
 // eraseLetters purges dead letters at all addresses of a process. purged may be nil.
 func (e *erasure) eraseLetters(ctx context.Context, name string, covers matching, purged func([]*deadletter.Entry)) error {
-	process, err := e.service.Process(name)
+	process, err := e.deps.Process(name)
 	if err != nil {
 		return err
 	}
-	all, failures := allDeadLetters(ctx, e.service, name)
+	all, failures := allDeadLetters(ctx, e.deps, name)
 	// A broker keeps the dead letters that it makes itself, and those from before the process got another store.
-	external, _ := e.service.Queues.ExternalDeadStore(process)
+	external, _ := e.deps.Queues.ExternalDeadStore(process)
 	if external != nil || len(all) == 0 {
-		_, opener, err := host.DriverAs[deadletter.Opener](e.service.Connections, name, "dead letters")
+		_, opener, err := host.DriverAs[deadletter.Opener](e.deps.Connections, name, "dead letters")
 		var own deadletter.Store
 		if err == nil {
-			own, err = opener.OpenDeadLetters(ctx, e.service.Binding(process))
+			own, err = opener.OpenDeadLetters(ctx, e.deps.Binding(process))
 		}
 		if err == nil {
-			all = append(all, &DeadLetters{Process: process, Store: own, service: e.service})
+			all = append(all, &DeadLetters{Process: process, Store: own, deps: e.deps})
 		} else if !isOutOfReach(err) {
 			failures = errors.Join(failures, err)
 		}

@@ -97,7 +97,7 @@ func (c *contentSearch) addUnchecked(job uncheckedJob) {
 // noteIncomparable takes a finished job whose payload is stored nowhere. That is a failure only if no payload is ever
 // stored, because the filter then finds no finished job at all.
 func (c *contentSearch) noteIncomparable(job uncheckedJob) {
-	if c.service.StartupConfig().Tracking.Options.OmitPayloads {
+	if c.deps.StartupConfig().Tracking.Options.OmitPayloads {
 		c.bulk.skip(job)
 		return
 	}
@@ -149,7 +149,7 @@ func (c *contentSearch) compareAt(ctx context.Context, process string, isDead bo
 			return false
 		}, nil)
 	} else {
-		err = readQueues(ctx, c.service.Roles, process, compare)
+		err = readQueues(ctx, c.deps, process, compare)
 	}
 	for _, sameID := range unseen {
 		for _, job := range sameID {

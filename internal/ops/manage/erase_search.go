@@ -88,7 +88,7 @@ func (c *contentSearch) processNames(ctx context.Context) (names []string, err e
 	if c.bulk.Tracker != nil {
 		names, err = c.bulk.Queries.Processes(ctx)
 	}
-	for _, process := range c.service.Config().Processes {
+	for _, process := range c.deps.Config().Processes {
 		names = append(names, process.Name)
 		if process.Library != "" {
 			c.NoteUnsearched("the finished and failed jobs that the framework of %s stores itself", process.Name)
@@ -112,8 +112,8 @@ func (c *contentSearch) explain(place, process string, err error) error {
 
 // isUnused reports whether a process is only in the config, as the alternatives that init writes are.
 func (c *contentSearch) isUnused(ctx context.Context, name string) bool {
-	process := c.service.Config().Process(name)
-	return process != nil && !process.Enabled && c.service.Addresses.WasNeverUsed(ctx, name)
+	process := c.deps.Config().Process(name)
+	return process != nil && !process.Enabled && c.deps.Addresses.WasNeverUsed(ctx, name)
 }
 
 func (c *contentSearch) matches(job *core.Job) bool {
@@ -154,7 +154,7 @@ func (c *contentSearch) count(process, id string) {
 
 func (c *contentSearch) removeMessages(ctx context.Context, process string) error {
 	undeleted := map[string]*core.Job{}
-	matching := sweep{roles: c.service.Roles, change: host.Change{Kind: host.Erase, Process: process, Erasure: c.Erasure}}
+	matching := sweep{deps: c.deps, change: host.Change{Kind: host.Erase, Process: process, Erasure: c.Erasure}}
 	matching.covers = func(job *core.Job) bool {
 		isCovered := c.matches(job) && c.choose(process, job.ID)
 		if isCovered {

@@ -1,4 +1,4 @@
-package manage
+package manage_test
 
 import (
 	"cmp"
@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/ops/manage"
 	"github.com/goconsumer/consumer/internal/recordstore"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
@@ -37,7 +38,7 @@ func TestErasureCountsAJobThatDiesMeanwhileOnce(t *testing.T) {
 			testenv.Must(t, errors.Join(s.client.Publishers.Publish(t.Context(), "p", []core.Outgoing{{Job: job}})...))
 			sim.Advance(at)
 
-			report, err := Erase(t.Context(), eraser, "payload.customer=7", false)
+			report, err := manage.Erase(t.Context(), eraser.ForManage(), "payload.customer=7", false)
 			if err != nil || report.Jobs != 1 {
 				t.Errorf("at %s: the report counts %d jobs, and the error is %v", at, report.Jobs, err)
 			}
@@ -75,7 +76,7 @@ func TestErasureDeletesTheCheckpointThatACrashHasLeftAfterTheEnd(t *testing.T) {
 					t.Fatal("the job has not ended with its checkpoint in the store")
 				}
 
-				_, err = Erase(t.Context(), eraser, "payload.customer=7", false)
+				_, err = manage.Erase(t.Context(), eraser.ForManage(), "payload.customer=7", false)
 				testenv.Must(t, err)
 				if value, stays := eraser.Checkpoints.Stored(t.Context(), "p", ran); stays {
 					t.Errorf("the store still has %s", value)

@@ -13,25 +13,24 @@ import (
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
-	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
 
 // Jobs adds to a Tracker the job operations that also need a broker.
 type Jobs struct {
 	*track.Tracker
-	service *wiring.Service
+	deps    *Deps
 	process string // It is empty for any.
 	// dropsCheckpoint makes a retried job start from the beginning.
 	dropsCheckpoint bool
 }
 
 // JobsOf returns the job operations. The error wraps tracking.ErrDisabled.
-func JobsOf(s *wiring.Service) (*Jobs, error) {
-	if jobs := s.Tracker; jobs != nil {
-		return &Jobs{Tracker: jobs, service: s}, nil
+func JobsOf(deps *Deps) (*Jobs, error) {
+	if jobs := deps.Tracker; jobs != nil {
+		return &Jobs{Tracker: jobs, deps: deps}, nil
 	}
-	if s.Config().Tracking != nil && s.Role() == host.RoleClient {
+	if deps.Config().Tracking != nil && deps.Role() == host.RoleClient {
 		return nil, host.Errorf(tracking.ErrDisabled, "the tracking store is in the memory of the running host: "+
 			"use its REST API or dashboard, or set tracking.transport to a Redis or PostgreSQL transport")
 	}
@@ -40,8 +39,8 @@ func JobsOf(s *wiring.Service) (*Jobs, error) {
 
 // CheckVersion returns a *core.SetupError if the records are in tables that a migration has yet to fill.
 func (j *Jobs) CheckVersion(ctx context.Context) error {
-	cfg := j.service.StartupConfig()
-	db := j.service.Stores.StoreDB(cfg, cfg.Tracking.Transport)
+	cfg := j.deps.StartupConfig()
+	db := j.deps.Stores.StoreDB(cfg, cfg.Tracking.Transport)
 	if db == nil {
 		return nil
 	}
@@ -52,7 +51,7 @@ func (j *Jobs) CheckVersion(ctx context.Context) error {
 
 // In returns the operations on the jobs of one process, or of any if it is empty.
 func (j *Jobs) In(process string) *Jobs {
-	return &Jobs{Tracker: j.Tracker.In(process), service: j.service, process: process, dropsCheckpoint: j.dropsCheckpoint}
+	return &Jobs{Tracker: j.Tracker.In(process), deps: j.deps, process: process, dropsCheckpoint: j.dropsCheckpoint}
 }
 
 // DroppingCheckpoint returns operations whose retries start from the beginning, if drop is set.
@@ -75,7 +74,7 @@ func (j *Jobs) Retry(ctx context.Context, id string) error {
 	}
 	// A broker can dead-letter a waiting job by itself, for example after a TTL.
 	if job.State == tracking.StateDead || job.State == tracking.StateInactive || job.Reason == jobrecord.ReasonLost {
-		found, err := withDeadLetter(ctx, j.service, job, func(letters *DeadLetters, filter deadletter.Filter) (int, error) {
+		found, err := withDeadLetter(ctx, j.deps, job, func(letters *DeadLetters, filter deadletter.Filter) (int, error) {
 			report, err := letters.Replay(ctx, "", filter, deadops.ReplayOptions{DropCheckpoint: j.dropsCheckpoint})
 			return report.Replayed, cmp.Or(err, report.Refusal)
 		})
@@ -125,7 +124,7 @@ func (j *Jobs) SetPriority(ctx context.Context, id string, priority core.Priorit
 		if current.State.Finished() {
 			return 0, host.Errorf(tracking.ErrWrongState, "job %q is %s: only a waiting job can change its priority", id, current.State.Label())
 		}
-		process, err := j.service.Process(current.Process)
+		process, err := j.deps.Process(current.Process)
 		if err != nil {
 			return 0, err
 		}
@@ -170,12 +169,12 @@ func (j *Jobs) SetState(ctx context.Context, id string, state tracking.State) er
 
 // Remove cancels a job if it is unfinished, and erases its record, log, checkpoint, dead letter and waiting message.
 func (j *Jobs) Remove(ctx context.Context, id string) error {
-	return j.remove(ctx, id, newErasure(j.service))
+	return j.remove(ctx, id, newErasure(j.deps))
 }
 
 // RemoveAndExplain is Remove that also describes the copies that stay.
 func (j *Jobs) RemoveAndExplain(ctx context.Context, id string) (kept []string, _ error) {
-	e := newErasure(j.service)
+	e := newErasure(j.deps)
 	err := j.remove(ctx, id, e)
 	return e.kept(ctx), err
 }
@@ -217,7 +216,7 @@ func (j *Jobs) removeOnce(ctx context.Context, id string, e *erasure) error {
 	}
 	job, err := j.Queries.Resolve(ctx, id)
 	if job.State == tracking.StateDead || job.Reason == jobrecord.ReasonLost {
-		_, err = withDeadLetter(ctx, j.service, job, func(letters *DeadLetters, filter deadletter.Filter) (int, error) {
+		_, err = withDeadLetter(ctx, j.deps, job, func(letters *DeadLetters, filter deadletter.Filter) (int, error) {
 			if err := letters.awaitNamed(ctx, filter); err != nil {
 				return 0, err
 			}
@@ -233,8 +232,8 @@ func (j *Jobs) removeOnce(ctx context.Context, id string, e *erasure) error {
 
 // withDeadLetter calls use, which returns the number of matches, with a filter for the job's dead
 // letter. It reports false if there is none, or if the dead letters cannot be read.
-func withDeadLetter(ctx context.Context, service *wiring.Service, job track.Resolved, use func(*DeadLetters, deadletter.Filter) (int, error)) (bool, error) {
-	all, unreachable := allDeadLetters(ctx, service, job.Process)
+func withDeadLetter(ctx context.Context, deps *Deps, job track.Resolved, use func(*DeadLetters, deadletter.Filter) (int, error)) (bool, error) {
+	all, unreachable := allDeadLetters(ctx, deps, job.Process)
 	for _, letters := range all {
 		n, err := use(letters, deadletter.Filter{ID: job.ID, Where: samePublish{job}, Limit: 1})
 		if n > 0 || err != nil {

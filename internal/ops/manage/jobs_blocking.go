@@ -57,14 +57,14 @@ func (j *Jobs) resumeInPlace(ctx context.Context, current tracking.Job, next *co
 		return cmp.Or(j.In(current.Process).resume(ctx, current.ID, delay), errResumed)
 	}
 	// A record that release 0.5.0 has stored does not say that the job blocks its key, but a keyed queue knows.
-	process, err := j.service.Process(current.Process)
+	process, err := j.deps.Process(current.Process)
 	if err != nil || process.RetryOrder != core.RetryStrict {
 		return nil // The publish reports an unknown process.
 	}
 	if current.State.Finished() || current.StartedAt.IsZero() || next.OrderingKeyBy(process.OrderBy) == "" {
 		return nil
 	}
-	driver, err := j.service.Connections.CurrentDriver(process.Transport)
+	driver, err := j.deps.Connections.CurrentDriver(process.Transport)
 	resumer, isKeyed := driver.(brokerops.KeyResumer)
 	if err != nil || !isKeyed {
 		return err
@@ -73,7 +73,7 @@ func (j *Jobs) resumeInPlace(ctx context.Context, current tracking.Job, next *co
 	if err != nil {
 		return err
 	}
-	binding := j.service.Binding(process)
+	binding := j.deps.Binding(process)
 	isFirst, err := resumer.ResumeKey(ctx, binding, binding.KeyOfJob(next), current.ID)
 	if isFirst {
 		return errResumed

@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/feature/checkpoint"
 	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -39,7 +38,7 @@ func envelopeOf(job tracking.Job) (*core.Job, error) {
 
 // withStoredCheckpoint returns job with the checkpoint from the state store, if the job is unfinished and its record may
 // lack that checkpoint. Otherwise, and after an error, it returns job unchanged.
-func withStoredCheckpoint(ctx context.Context, checkpoints *checkpoint.Feature, job tracking.Job) tracking.Job {
+func withStoredCheckpoint(ctx context.Context, store checkpoints, job tracking.Job) tracking.Job {
 	if job.State.Finished() || job.Payload == nil || !mayLackCheckpoint(job) {
 		return job
 	}
@@ -47,7 +46,7 @@ func withStoredCheckpoint(ctx context.Context, checkpoints *checkpoint.Feature, 
 	if err != nil {
 		return job
 	}
-	value, found := checkpoints.Stored(ctx, job.Process, envelope)
+	value, found := store.Stored(ctx, job.Process, envelope)
 	if found {
 		job.Checkpoint = value
 	}

@@ -30,8 +30,8 @@ func (j *Jobs) Edit(ctx context.Context, id string, payload []byte) error {
 		return host.Errorf(tracking.ErrWrongState, "job %q is %s: only a job that blocks its key can be edited in its place, and a dead one with dlq edit", id, record.State.Label())
 	}
 	record.Payload = bytes.TrimSpace(payload)
-	err = j.service.Features.Change(ctx, host.Change{Kind: host.Edit, Process: record.Process}, func(path *host.Path) error {
-		return rewrite(ctx, j.service.Connections, path, record.Job)
+	err = j.deps.Features.Change(ctx, host.Change{Kind: host.Edit, Process: record.Process}, func(path *host.Path) error {
+		return rewrite(ctx, j.deps.Connections, path, record.Job)
 	})
 	if err != nil {
 		return err

@@ -15,24 +15,24 @@ import (
 
 // identify reviews any inserted job with the id, which writes its record. It returns the id of the job that is meant.
 func (j *Jobs) identify(ctx context.Context, id string) string {
-	j.service.Inserts.ReviewJobs(ctx, j.Tracker, j.process, id)
+	j.deps.Inserts.ReviewJobs(ctx, j.Tracker, j.process, id)
 	if _, err := j.Queries.Get(ctx, id); !errors.Is(err, tracking.ErrNotFound) {
 		return id
 	}
-	return cmp.Or(j.service.Inserts.FirstOf(ctx, id), id)
+	return cmp.Or(j.deps.Inserts.FirstOf(ctx, id), id)
 }
 
 // Get is Queries.Get. A finished job may have been inserted again.
 func (j *Jobs) Get(ctx context.Context, id string) (tracking.Job, error) {
-	j.service.Inserts.ApplyCancellations(ctx, id)
+	j.deps.Inserts.ApplyCancellations(ctx, id)
 	job, err := j.Queries.Get(ctx, id)
 	switch {
 	case errors.Is(err, tracking.ErrNotFound):
 		job, err = j.Queries.Get(ctx, j.identify(ctx, id))
-	case job.State.Finished() && j.service.Inserts.ReviewJobs(ctx, j.Tracker, job.Process, id):
+	case job.State.Finished() && j.deps.Inserts.ReviewJobs(ctx, j.Tracker, job.Process, id):
 		job, err = j.Queries.Get(ctx, id)
 	}
-	return withStoredCheckpoint(ctx, j.service.Checkpoints, job), err
+	return withStoredCheckpoint(ctx, j.deps.Checkpoints, job), err
 }
 
 // Resolve is Queries.Resolve.
@@ -85,5 +85,5 @@ const listingReviewTime = 3 * time.Second
 func (j *Jobs) RecordInserted(ctx context.Context, process string) {
 	ctx, cancel := context.WithTimeout(ctx, listingReviewTime)
 	defer cancel()
-	j.service.Inserts.ReviewAll(ctx, j.Tracker, process)
+	j.deps.Inserts.ReviewAll(ctx, j.Tracker, process)
 }

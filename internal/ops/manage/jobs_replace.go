@@ -30,7 +30,7 @@ func (j *Jobs) replace(ctx context.Context, kind host.ChangeKind, id string, adj
 	publishErr, commitErr := j.publishOne(limited, kind, job, adjust)
 	err = locked.FinishOne(ctx, publishErr)
 	if err == nil && !job.Current.State.Finished() {
-		newLibraryJobs(j.service.Roles, j.Tracker, track.Ref{ID: id, Process: job.Current.Process}).eraseStale(ctx)
+		newLibraryJobs(j.deps, j.Tracker, track.Ref{ID: id, Process: job.Current.Process}).eraseStale(ctx)
 	}
 	return cmp.Or(unlessResumed(err), commitErr)
 }
@@ -81,7 +81,7 @@ func (j *Jobs) publishAll(ctx context.Context, kind host.ChangeKind, batch []tra
 	}
 	for to, own := range byProcess {
 		change := host.Change{Kind: kind, Place: host.InRecords, Process: to, DropsCheckpoint: j.dropsCheckpoint}
-		err := j.service.Features.Change(ctx, change, func(path *host.Path) error {
+		err := j.deps.Features.Change(ctx, change, func(path *host.Path) error {
 			return path.Apply(ctx, own, func(accepted []*host.ChangedJob) error { return j.publishTo(ctx, to, accepted) })
 		})
 		stepErr = cmp.Or(stepErr, err)
@@ -98,7 +98,7 @@ func (j *Jobs) resumeOrPrepareReplacement(ctx context.Context, r track.Replaceme
 	job := &host.ChangedJob{New: r.Next, Delay: delay, HasLostRun: mayLackCheckpoint(r.Current)}
 	job.Err = j.resumeInPlace(ctx, r.Current, r.Next, delay)
 	if job.Err == nil {
-		job.Err = checkKeepsPlace(j.service.Settings, r.Current, r.Next, delay)
+		job.Err = checkKeepsPlace(j.deps.Settings, r.Current, r.Next, delay)
 	}
 	if job.Err == nil {
 		job.Old, job.Err = j.replacedEnvelope(ctx, r.Current, r.Next)
@@ -130,11 +130,11 @@ func (j *Jobs) publishTo(ctx context.Context, to string, jobs []*host.ChangedJob
 
 // replacer returns a publisher that skips the other features, to which a replacement is not a new job.
 func (j *Jobs) replacer(ctx context.Context, to string) (*core.Publisher, error) {
-	process, err := j.service.Process(to)
+	process, err := j.deps.Process(to)
 	if err != nil {
 		return nil, err
 	}
-	port, err := j.service.Publishers.Port(ctx, process.Name)
+	port, err := j.deps.Publishers.Port(ctx, process.Name)
 	if err != nil {
 		return nil, err
 	}

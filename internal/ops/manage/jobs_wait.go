@@ -19,7 +19,7 @@ func (j *Jobs) Wait(ctx context.Context, id string) (tracking.Job, error) {
 		if !job.State.Finished() {
 			return job, err
 		}
-		later, checked := j.service.Outbox.HasLater(ctx, job)
+		later, checked := j.deps.Outbox.HasLater(ctx, job)
 		switch {
 		case !later && checked: // the relay may just have published a row
 			return j.In(job.Process).Queries.Wait(ctx, job.ID)

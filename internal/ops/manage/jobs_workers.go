@@ -12,7 +12,7 @@ func (j *Jobs) checkWorkers(ctx context.Context, refs ...track.Ref) error {
 		if ref.State.Finished() {
 			continue
 		}
-		if err := j.service.Tracking.CheckWorkers(ctx, ref.Process); err != nil {
+		if err := j.deps.Tracking.CheckWorkers(ctx, ref.Process); err != nil {
 			return err
 		}
 	}

@@ -25,15 +25,15 @@ type recordKeeper interface {
 // libraryJobs are changed jobs of the processes with the key library. A library reads its queue and not the
 // tracking store, so a cancellation or removal has to show at the broker.
 type libraryJobs struct {
-	roles   *host.Roles
+	deps    *Deps
 	tracker *track.Tracker
 	// refs has the jobs by process and id.
 	refs map[string]map[string]track.Ref
 	size int
 }
 
-func newLibraryJobs(roles *host.Roles, tracker *track.Tracker, refs ...track.Ref) *libraryJobs {
-	l := &libraryJobs{roles: roles, tracker: tracker, refs: map[string]map[string]track.Ref{}}
+func newLibraryJobs(deps *Deps, tracker *track.Tracker, refs ...track.Ref) *libraryJobs {
+	l := &libraryJobs{deps: deps, tracker: tracker, refs: map[string]map[string]track.Ref{}}
 	for _, ref := range refs {
 		l.add(ref)
 	}
@@ -42,7 +42,7 @@ func newLibraryJobs(roles *host.Roles, tracker *track.Tracker, refs ...track.Ref
 
 // add ignores the job of any other process.
 func (l *libraryJobs) add(ref track.Ref) {
-	process := l.roles.Config().Process(ref.Process)
+	process := l.deps.Config().Process(ref.Process)
 	if process == nil || process.Library == "" {
 		return
 	}
@@ -56,14 +56,14 @@ func (l *libraryJobs) add(ref track.Ref) {
 // eachRecorded visits the publishes that the library's records of the jobs describe, in bounded batches.
 func (l *libraryJobs) eachRecorded(ctx context.Context, visit func(recordKeeper, core.Binding, []*core.Job) error) error {
 	for name, refs := range l.refs {
-		process, keeper, err := host.DriverAs[recordKeeper](l.roles.Connections, name, "records")
+		process, keeper, err := host.DriverAs[recordKeeper](l.deps.Connections, name, "records")
 		if errors.Is(err, errors.ErrUnsupported) {
 			continue
 		}
 		if err != nil {
 			return err
 		}
-		binding := l.roles.Binding(process)
+		binding := l.deps.Binding(process)
 		for ids := range slices.Chunk(slices.Collect(maps.Keys(refs)), orphanBatch) {
 			jobs, err := keeper.RecordedJobs(ctx, binding, ids)
 			if err == nil {
@@ -107,7 +107,7 @@ func (l *libraryJobs) eraseStale(ctx context.Context) {
 	for name := range l.refs {
 		err := l.eraseStaleOf(ctx, name)
 		if err != nil && !errors.Is(err, errors.ErrUnsupported) {
-			l.roles.Logger().Warn("tracking.message_not_erased", "process", name, "error", host.Masked(err))
+			l.deps.Logger().Warn("tracking.message_not_erased", "process", name, "error", host.Masked(err))
 		}
 	}
 	clear(l.refs)
@@ -116,7 +116,7 @@ func (l *libraryJobs) eraseStale(ctx context.Context) {
 
 func (l *libraryJobs) eraseStaleOf(ctx context.Context, name string) error {
 	var outage error
-	stale := sweep{roles: l.roles, change: host.Change{Kind: host.Empty, Process: name}, covers: func(job *core.Job) bool {
+	stale := sweep{deps: l.deps, change: host.Change{Kind: host.Empty, Process: name}, covers: func(job *core.Job) bool {
 		_, isChanged := l.refs[name][job.ID]
 		if !isChanged || outage != nil {
 			return false
@@ -131,8 +131,8 @@ func (l *libraryJobs) eraseStaleOf(ctx context.Context, name string) error {
 
 // showCancellation makes the cancellation of one job visible to the library of its process.
 func (j *Jobs) showCancellation(ctx context.Context, id string) error {
-	cancelled := newLibraryJobs(j.service.Roles, j.Tracker)
-	for _, process := range j.service.Config().Processes {
+	cancelled := newLibraryJobs(j.deps, j.Tracker)
+	for _, process := range j.deps.Config().Processes {
 		isInScope := j.process == "" || j.process == process.Name
 		if process.Library == "" || !isInScope {
 			continue

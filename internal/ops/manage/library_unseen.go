@@ -25,7 +25,7 @@ type libraryQueue interface {
 
 // recordUnseen records the waiting jobs with the ids, or all of them without ids. "" means all processes.
 func (j *Jobs) recordUnseen(ctx context.Context, name string, ids ...string) error {
-	for _, process := range j.service.Config().Processes {
+	for _, process := range j.deps.Config().Processes {
 		isInScope := name == "" || name == process.Name
 		if process.Library == "" || !isInScope {
 			continue
@@ -57,7 +57,7 @@ func (j *Jobs) isUnseen(ctx context.Context, process, id string) bool {
 
 // recordWaiting reads the queue through an erasure that matches nothing, which keeps little in memory.
 func (j *Jobs) recordWaiting(ctx context.Context, process *config.Process, selects func(id string) bool) error {
-	_, queue, err := host.DriverAs[libraryQueue](j.service.Connections, process.Name, "records")
+	_, queue, err := host.DriverAs[libraryQueue](j.deps.Connections, process.Name, "records")
 	if err != nil {
 		return err
 	}
@@ -70,6 +70,6 @@ func (j *Jobs) recordWaiting(ctx context.Context, process *config.Process, selec
 		return false
 	}
 	prepare := func([]transport.StoredJob) error { return nil }
-	_, err = queue.Erase(ctx, j.service.Binding(process), brokerops.Erasure{Matches: record, Prepare: prepare})
+	_, err = queue.Erase(ctx, j.deps.Binding(process), brokerops.Erasure{Matches: record, Prepare: prepare})
 	return errors.Join(err, j.Recorder.Flush(ctx))
 }

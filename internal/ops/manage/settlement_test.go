@@ -1,4 +1,4 @@
-package manage
+package manage_test
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/deadops"
+	"github.com/goconsumer/consumer/internal/ops/manage"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/tracking"
@@ -35,21 +36,23 @@ func TestOperationOnADeadJobWaitsForItsLetter(t *testing.T) {
 		}
 		return err
 	}
-	apply := func(action Action) func(context.Context, *Jobs, *DeadLetters) error {
-		return func(ctx context.Context, jobs *Jobs, _ *DeadLetters) error {
+	apply := func(action manage.Action) func(context.Context, *manage.Jobs, *manage.DeadLetters) error {
+		return func(ctx context.Context, jobs *manage.Jobs, _ *manage.DeadLetters) error {
 			report, err := jobs.Apply(ctx, action, tracking.Selection{State: tracking.StateDead}, tracking.ActionOptions{})
 			return one(report.Done, err)
 		}
 	}
 	for name, c := range map[string]struct {
-		do            func(context.Context, *Jobs, *DeadLetters) error
+		do            func(context.Context, *manage.Jobs, *manage.DeadLetters) error
 		runs, letters int
 	}{
-		"retry":       {runs: 2, do: func(ctx context.Context, jobs *Jobs, _ *DeadLetters) error { return jobs.Retry(ctx, "j") }},
-		"remove":      {runs: 1, do: func(ctx context.Context, jobs *Jobs, _ *DeadLetters) error { return jobs.Remove(ctx, "j") }},
-		"bulk retry":  {runs: 2, do: apply(ActionRetry)},
-		"bulk remove": {runs: 1, do: apply(ActionRemove)},
-		"show": {runs: 1, letters: 1, do: func(ctx context.Context, _ *Jobs, letters *DeadLetters) error {
+		"retry": {runs: 2, do: func(ctx context.Context, jobs *manage.Jobs, _ *manage.DeadLetters) error { return jobs.Retry(ctx, "j") }},
+		"remove": {runs: 1, do: func(ctx context.Context, jobs *manage.Jobs, _ *manage.DeadLetters) error {
+			return jobs.Remove(ctx, "j")
+		}},
+		"bulk retry":  {runs: 2, do: apply(manage.ActionRetry)},
+		"bulk remove": {runs: 1, do: apply(manage.ActionRemove)},
+		"show": {runs: 1, letters: 1, do: func(ctx context.Context, _ *manage.Jobs, letters *manage.DeadLetters) error {
 			found := 0
 			err := letters.Select(ctx, byID, func(*deadletter.Entry) error {
 				found++
@@ -57,25 +60,25 @@ func TestOperationOnADeadJobWaitsForItsLetter(t *testing.T) {
 			})
 			return one(found, err)
 		}},
-		"replay": {runs: 2, do: func(ctx context.Context, _ *Jobs, letters *DeadLetters) error {
+		"replay": {runs: 2, do: func(ctx context.Context, _ *manage.Jobs, letters *manage.DeadLetters) error {
 			report, err := letters.Replay(ctx, "", deadletter.Filter{Where: deadletter.IDs{"j", "unknown"}}, deadops.ReplayOptions{})
 			return one(report.Replayed, err)
 		}},
-		"purge": {runs: 1, do: func(ctx context.Context, _ *Jobs, letters *DeadLetters) error {
+		"purge": {runs: 1, do: func(ctx context.Context, _ *manage.Jobs, letters *manage.DeadLetters) error {
 			return one(letters.Purge(ctx, byID, deadops.PurgeOptions{}))
 		}},
-		"edit": {runs: 2, do: func(ctx context.Context, _ *Jobs, letters *DeadLetters) error {
-			return letters.ReplayEdited(ctx, DeadEdit{ID: "j", Payload: []byte("{}")})
+		"edit": {runs: 2, do: func(ctx context.Context, _ *manage.Jobs, letters *manage.DeadLetters) error {
+			return letters.ReplayEdited(ctx, manage.DeadEdit{ID: "j", Payload: []byte("{}")})
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			onSite(t, func(t *testing.T, s *site) {
-				s.letters.delay = 2 * usualSettlement
+				s.letters.delay = 2 * manage.UsualSettlement
 				s.failFirstRun("dies", tracking.StateDead)
 				if len(s.letters.Entries()) > 0 {
 					t.Fatal("the letter is stored already")
 				}
-				letters, err := OpenDeadLetters(t.Context(), s.client, "p")
+				letters, err := manage.OpenDeadLetters(t.Context(), s.client.ForManage(), "p")
 				testenv.Must(t, err)
 				testenv.Must(t, c.do(t.Context(), s.jobs, letters))
 				sim.Advance(time.Minute)
@@ -92,11 +95,11 @@ func TestLetterThatIsGoneIsNotFound(t *testing.T) {
 		s.failFirstRun("dies", tracking.StateDead)
 		_, err := s.letters.Remove(t.Context(), s.letters.Entries())
 		testenv.Must(t, err)
-		letters, err := OpenDeadLetters(t.Context(), s.client, "p")
+		letters, err := manage.OpenDeadLetters(t.Context(), s.client.ForManage(), "p")
 		testenv.Must(t, err)
-		ctx, cancel := context.WithTimeout(t.Context(), 2*usualSettlement)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*manage.UsualSettlement)
 		defer cancel()
-		err = letters.ReplayEdited(ctx, DeadEdit{ID: "j", Payload: []byte("{}")})
+		err = letters.ReplayEdited(ctx, manage.DeadEdit{ID: "j", Payload: []byte("{}")})
 		if !errors.Is(err, deadletter.ErrNotFound) {
 			t.Errorf("got %v", err)
 		}
@@ -105,9 +108,9 @@ func TestLetterThatIsGoneIsNotFound(t *testing.T) {
 
 func TestOperationOnAFailedJobCoversTheRetryThatIsStoredLater(t *testing.T) {
 	for name, c := range map[string]struct {
-		do   func(*Jobs, context.Context, string) error
+		do   func(*manage.Jobs, context.Context, string) error
 		runs int64
-	}{"retry": {(*Jobs).Retry, 2}, "cancel": {(*Jobs).Cancel, 1}, "remove": {(*Jobs).Remove, 1}} {
+	}{"retry": {(*manage.Jobs).Retry, 2}, "cancel": {(*manage.Jobs).Cancel, 1}, "remove": {(*manage.Jobs).Remove, 1}} {
 		t.Run(name, func(t *testing.T) {
 			onSite(t, func(t *testing.T, s *site) {
 				hold := make(chan struct{})

@@ -1,4 +1,4 @@
-package manage
+package manage_test
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
+	"github.com/goconsumer/consumer/internal/ops/manage"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/internal/testenv/sim/wired"
@@ -23,7 +24,7 @@ type site struct {
 	broker  *drivertest.Memory
 	letters *slowLetters
 	client  *wiring.Service
-	jobs    *Jobs
+	jobs    *manage.Jobs
 	runs    atomic.Int64
 }
 
@@ -49,7 +50,7 @@ func onSite(t *testing.T, test func(*testing.T, *site)) {
 		w.Config = "tracking: {store: memory}\ntransports: {broker: {url: 'memory://broker'}}\n" +
 			"processes:\n  p: {transport: broker, queue: q, retry: {type: fixed, base_delay: 1m}}\n"
 		s.client = w.OpenForTest(sim.Program{Role: host.RoleClient})
-		jobs, err := JobsOf(s.client)
+		jobs, err := manage.JobsOf(s.client.ForManage())
 		testenv.Must(t, err)
 		s.jobs = jobs
 		test(t, s)

@@ -9,9 +9,9 @@ import (
 
 // InOtherSubscribers returns the records that the config's other subscribers have of an event. It leaves out those that it cannot read.
 func InOtherSubscribers(ctx context.Context, j *Jobs, event tracking.Job) (records []tracking.Job) {
-	cfg := j.service.Config()
+	cfg := j.deps.Config()
 	for _, p := range cfg.Processes {
-		isSubscriber := cfg.ShareTopic(event.Process, p.Name) || slices.Contains(j.service.Queues.Subscribers(event.Process), p.Name)
+		isSubscriber := cfg.ShareTopic(event.Process, p.Name) || slices.Contains(j.deps.Queues.Subscribers(event.Process), p.Name)
 		if !isSubscriber || p.Name == event.Process {
 			continue
 		}

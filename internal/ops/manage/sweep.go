@@ -14,7 +14,7 @@ import (
 
 // sweep deletes single messages from the queues of a process, at its present address and at its previous ones.
 type sweep struct {
-	roles  *host.Roles
+	deps   *Deps
 	change host.Change
 	// covers chooses the messages. It also gets those that workers hold, and may get one several times.
 	covers func(*core.Job) bool
@@ -25,13 +25,13 @@ type sweep struct {
 // run reports whether a worker has held one of the jobs. It reads every queue that it can. The error is
 // errors.ErrUnsupported if a broker cannot delete one message, and nothing else has failed.
 func (s sweep) run(ctx context.Context) (held bool, _ error) {
-	queues, failures := s.roles.Queues.WithPrevious(ctx, s.change.Process)
+	queues, failures := s.deps.Queues.WithPrevious(ctx, s.change.Process)
 	var unsupported error
 	for _, queue := range queues {
-		driver, err := s.roles.Connections.CurrentDriver(queue.Transport)
+		driver, err := s.deps.Connections.CurrentDriver(queue.Transport)
 		eraser, canErase := driver.(brokerops.Eraser)
 		if canErase {
-			err = s.roles.Features.Change(ctx, s.change, func(path *host.Path) error {
+			err = s.deps.Features.Change(ctx, s.change, func(path *host.Path) error {
 				isHeldHere, err := s.pass(ctx, path, queue, eraser)
 				held = held || isHeldHere
 				return err
@@ -77,13 +77,13 @@ func (s sweep) pass(ctx context.Context, path *host.Path, queue *config.Process,
 		}
 		return nil
 	}
-	held, err = eraser.Erase(ctx, s.roles.Binding(queue), brokerops.Erasure{Matches: matches, Prepare: prepare})
+	held, err = eraser.Erase(ctx, s.deps.Binding(queue), brokerops.Erasure{Matches: matches, Prepare: prepare})
 	return held, cmp.Or(err, outage)
 }
 
 // readQueues visits the messages of a process, with the errors of sweep.run.
-func readQueues(ctx context.Context, roles *host.Roles, process string, visit func(*core.Job)) error {
-	reading := sweep{roles: roles, change: host.Change{Kind: host.Erase, Process: process}, covers: func(job *core.Job) bool {
+func readQueues(ctx context.Context, deps *Deps, process string, visit func(*core.Job)) error {
+	reading := sweep{deps: deps, change: host.Change{Kind: host.Erase, Process: process}, covers: func(job *core.Job) bool {
 		visit(job)
 		return false
 	}}

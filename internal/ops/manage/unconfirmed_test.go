@@ -1,4 +1,4 @@
-package manage
+package manage_test
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
 	"github.com/goconsumer/consumer/deadletter"
+	"github.com/goconsumer/consumer/internal/ops/manage"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport"
@@ -20,7 +21,7 @@ func TestRetryWhoseConfirmationIsLostReportsALowerBound(t *testing.T) {
 		onSite(t, func(t *testing.T, s *site) {
 			s.failFirstRun(jobType, state)
 			s.broker.Inject(drivertest.Fault{Op: drivertest.OpPublish, LoseReply: true})
-			report, err := s.jobs.Apply(t.Context(), ActionRetry, tracking.Selection{State: state}, tracking.ActionOptions{})
+			report, err := s.jobs.Apply(t.Context(), manage.ActionRetry, tracking.Selection{State: state}, tracking.ActionOptions{})
 			if err == nil || !report.Incomplete || errors.Is(err, deadletter.ErrUnconfirmed) != (state == tracking.StateDead) {
 				t.Errorf("%s: %+v, %v", state, report, err)
 			}
@@ -47,7 +48,7 @@ func TestEmptyCountsOnlyTheConfirmedDeletions(t *testing.T) {
 			s.publish(id, "t", time.Hour)
 		}
 		client := s.OpenForTest(sim.Program{Drivers: map[string]core.Driver{"broker": timingOut{sim.Connect(s.broker)}}})
-		report, err := Empty(t.Context(), client, "p", tracking.ActionOptions{})
+		report, err := manage.Empty(t.Context(), client.ForManage(), "p", tracking.ActionOptions{})
 		if err == nil || report.Done != 2 || !report.Incomplete {
 			t.Errorf("%+v, %v", report, err)
 		}

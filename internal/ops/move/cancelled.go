@@ -13,7 +13,7 @@ import (
 // publishUncancelled is publish without the messages that are cancelled for the source. A cancellation that names one
 // subscriber would not stop the job at another.
 func (m *move) publishUncancelled(ctx context.Context, path *host.Path, port core.PublishPort, batch []transport.StoredJob) error {
-	driver, _ := m.service.Connections.CurrentDriver(m.from.Transport) // It is draining.
+	driver, _ := m.deps.Connections.CurrentDriver(m.from.Transport) // It is draining.
 	_, hasSubscribers := driver.(brokerops.Broadcaster)
 	if !hasSubscribers || m.isSwitch() {
 		return m.publish(ctx, path, port, batch)
@@ -51,7 +51,7 @@ func (m *move) dropCancelled(ctx context.Context, batch []transport.StoredJob) (
 			decoded = append(decoded, &jobs[i])
 		}
 	}
-	err := m.service.Features.Change(ctx, host.Change{Kind: host.Empty, Process: m.from.Name}, func(path *host.Path) error {
+	err := m.deps.Features.Change(ctx, host.Change{Kind: host.Empty, Process: m.from.Name}, func(path *host.Path) error {
 		err := path.Check(ctx, decoded)
 		if err != nil {
 			return err

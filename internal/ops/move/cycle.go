@@ -43,7 +43,7 @@ func (m *move) newCycleDetector(ctx context.Context) *cycleDetector {
 	if m.from.Family != m.to.Family {
 		return nil
 	}
-	dryRun := move{service: m.service, from: m.from}
+	dryRun := move{deps: m.deps, from: m.from}
 	// If the count fails, the backlog is 0 and every batch is checked.
 	_ = dryRun.count(ctx)
 	// The count may be an estimate. Jobs that share an id must not look like a cycle because it is too low.

@@ -22,11 +22,11 @@ type deadMove struct {
 }
 
 func (m *move) openDead(ctx context.Context) (*deadMove, error) {
-	source, err := m.service.Queues.DeadStore(ctx, m.from)
+	source, err := m.deps.Queues.DeadStore(ctx, m.from)
 	if err != nil {
 		return nil, err
 	}
-	store, err := m.service.Queues.DeadStore(ctx, m.to)
+	store, err := m.deps.Queues.DeadStore(ctx, m.to)
 	if err != nil {
 		return nil, err
 	}
@@ -42,7 +42,7 @@ func (m *deadMove) page(ctx context.Context, path *host.Path, page deadletter.Pa
 	if m.room() == 0 {
 		return deadletter.ErrEnough
 	}
-	own := manage.OwnDeadLetters(m.service.Settings, m.from, deadletter.Filter{})
+	own := manage.OwnDeadLetters(m.deps.Settings, m.from, deadletter.Filter{})
 	var entries, confirmed []*deadletter.Entry
 	var records []*core.DeadRecord
 	for _, entry := range page.Entries() {

@@ -12,7 +12,6 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/addresses"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/transport"
 )
 
@@ -47,7 +46,7 @@ type Report struct {
 func (r Report) Total() int { return r.Ready + r.Delayed + r.Dead }
 
 type move struct {
-	service  *wiring.Service
+	deps     *Deps
 	from, to *config.Process
 	previous *addresses.Previous // the address of from; nil in a move to another process
 	opts     Options
@@ -60,25 +59,25 @@ type move struct {
 // Run transfers the waiting jobs of one process to another. A job leaves the source only
 // after the target has confirmed it, so a crash duplicates at most one batch and loses
 // nothing. Publish hooks do not run, because the jobs are not new.
-func Run(ctx context.Context, s *wiring.Service, from, to string, opts Options) (Report, error) {
-	source, _, err := host.DriverAs[transport.Drainer](s.Connections, from, "move")
+func Run(ctx context.Context, deps *Deps, from, to string, opts Options) (Report, error) {
+	source, _, err := host.DriverAs[transport.Drainer](deps.Connections, from, "move")
 	if err != nil {
 		return Report{}, err
 	}
-	target, _, err := s.Connections.Resolve(to)
+	target, _, err := deps.Connections.Resolve(to)
 	if err != nil {
 		return Report{}, err
 	}
-	if queueAddress(s.Connections, source) == queueAddress(s.Connections, target) {
+	if queueAddress(deps.Connections, source) == queueAddress(deps.Connections, target) {
 		return Report{}, host.Errorf(host.ErrInvalid, "processes %s and %s use the same queue, so there is nothing to move", from, to)
 	}
-	m := &move{service: s, from: source, to: target, opts: opts}
+	m := &move{deps: deps, from: source, to: target, opts: opts}
 	err = m.countOrRun(ctx)
 	return m.report, err
 }
 
 func (m *move) countOrRun(ctx context.Context) error {
-	driver, err := m.service.Connections.CurrentDriver(m.from.Transport)
+	driver, err := m.deps.Connections.CurrentDriver(m.from.Transport)
 	if err != nil {
 		return err
 	}
@@ -104,11 +103,11 @@ func (m *move) run(ctx context.Context, drainer transport.Drainer) error {
 	if err != nil {
 		return err
 	}
-	port, err := m.service.Publishers.Port(ctx, m.to.Name)
+	port, err := m.deps.Publishers.Port(ctx, m.to.Name)
 	if err != nil {
 		return err
 	}
-	if m.service.Queues.HasSharedEntry(m.to) { // Other subscribers have had the jobs, or have them in their own backlogs.
+	if m.deps.Queues.HasSharedEntry(m.to) { // Other subscribers have had the jobs, or have them in their own backlogs.
 		port = host.DirectPort(port)
 	}
 	var dead *deadMove
@@ -119,7 +118,7 @@ func (m *move) run(ctx context.Context, drainer transport.Drainer) error {
 		}
 	}
 	m.cycle = m.newCycleDetector(ctx)
-	if tracker := m.service.Tracker; tracker != nil {
+	if tracker := m.deps.Tracker; tracker != nil {
 		if err := tracker.Check(ctx); err != nil {
 			return err
 		}
@@ -129,8 +128,8 @@ func (m *move) run(ctx context.Context, drainer transport.Drainer) error {
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(moveGrace, abort) })()
 	limit := max(m.opts.Limit-m.report.Total(), 0)
 	change := host.Change{Kind: host.Move, Process: m.from.Name, Target: m.to.Name}
-	err = m.service.Features.Change(finishing, change, func(path *host.Path) error {
-		return drainer.Drain(finishing, m.service.Binding(m.from), limit, func(batch []transport.StoredJob) error {
+	err = m.deps.Features.Change(finishing, change, func(path *host.Path) error {
+		return drainer.Drain(finishing, m.deps.Binding(m.from), limit, func(batch []transport.StoredJob) error {
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
@@ -141,17 +140,17 @@ func (m *move) run(ctx context.Context, drainer transport.Drainer) error {
 		return err
 	}
 	change.Place = host.InDeadLetters
-	return m.service.Features.Change(finishing, change, func(path *host.Path) error {
+	return m.deps.Features.Change(finishing, change, func(path *host.Path) error {
 		return dead.source.Visit(ctx, func(page deadletter.Page) error { return cmp.Or(dead.page(finishing, path, page), ctx.Err()) })
 	})
 }
 
 func (m *move) count(ctx context.Context) error {
-	stats, err := m.service.Queues.InspectQueue(ctx, m.from)
+	stats, err := m.deps.Queues.InspectQueue(ctx, m.from)
 	if errors.Is(err, host.ErrNoCounts) {
 		err = nil
 	} else if err == nil && m.opts.Dead {
-		stats.Dead, err = m.service.Queues.CountDead(ctx, m.from, stats.Dead)
+		stats.Dead, err = m.deps.Queues.CountDead(ctx, m.from, stats.Dead)
 	}
 	take := func(n *int64) int {
 		if n == nil {

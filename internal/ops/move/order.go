@@ -29,7 +29,7 @@ func (m *move) checkOrderHolds(ctx context.Context, drainer transport.Drainer) e
 }
 
 func (m *move) isSourceInUse(ctx context.Context, drainer transport.Drainer) (bool, error) {
-	workers, _ := m.service.Fleet.ReadWorkers(ctx)
+	workers, _ := m.deps.Fleet.ReadWorkers(ctx)
 	isFetching := func(w fleet.Worker) bool { return w.Process == m.from.Name && (w.Fetching || w.Connecting) }
 	// In a switch, the workers with that name are at the target.
 	if !m.isSwitch() && slices.ContainsFunc(workers, isFetching) {
@@ -41,7 +41,7 @@ func (m *move) isSourceInUse(ctx context.Context, drainer transport.Drainer) (bo
 	}
 	// The jobs of crashed workers count as in flight until somebody requeues them, which a drain does first.
 	errNotYet := errors.New("the move has not begun")
-	err = drainer.Drain(ctx, m.service.Binding(m.from), 1, func([]transport.StoredJob) error { return errNotYet })
+	err = drainer.Drain(ctx, m.deps.Binding(m.from), 1, func([]transport.StoredJob) error { return errNotYet })
 	if err != nil && !errors.Is(err, errNotYet) {
 		return false, err
 	}
@@ -49,7 +49,7 @@ func (m *move) isSourceInUse(ctx context.Context, drainer transport.Drainer) (bo
 }
 
 func (m *move) hasJobInFlight(ctx context.Context) (bool, error) {
-	stats, err := m.service.Queues.InspectQueue(ctx, m.from)
+	stats, err := m.deps.Queues.InspectQueue(ctx, m.from)
 	if errors.Is(err, host.ErrNoCounts) {
 		return false, nil
 	}

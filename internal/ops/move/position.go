@@ -26,11 +26,11 @@ func (m *move) checkPosition(ctx context.Context, driver core.Driver) error {
 
 // checkOtherGroups refuses a group that is new to a queue in which another has run jobs.
 func (m *move) checkOtherGroups(ctx context.Context, keeper address.PositionKeeper) error {
-	hasOwn, others, err := keeper.Positions(ctx, m.service.Binding(m.from))
+	hasOwn, others, err := keeper.Positions(ctx, m.deps.Binding(m.from))
 	if err != nil || hasOwn {
 		return err
 	}
-	own := m.service.Queues.Address(m.from)
+	own := m.deps.Queues.Address(m.from)
 	// The group of another subscriber is not an earlier name of this one.
 	others = slices.DeleteFunc(others, func(name string) bool { return m.isAnotherSubscriber(own, name) })
 	if len(others) > 0 {
@@ -49,7 +49,7 @@ func (m *move) checkDoubtful(ctx context.Context, keeper address.PositionKeeper)
 	if err != nil || jobs == 0 {
 		return err
 	}
-	own := m.service.Queues.Address(m.from)
+	own := m.deps.Queues.Address(m.from)
 	text := fmt.Sprintf("%d of the jobs in queue %s may have run already, because Kafka may have expired the offsets of group %q: add --yes to move them too", jobs, own.Queue, own.Group)
 	if m.previous != nil {
 		text += ", or give the address up with --abandon"
@@ -68,14 +68,14 @@ func (m *move) countDoubtful(ctx context.Context, keeper address.PositionKeeper)
 	if m.previous != nil {
 		return m.previous.Doubtful(ctx)
 	}
-	progress, err := keeper.Progress(ctx, m.service.Binding(m.from), nil)
-	return progress.Doubtful(m.service.Addresses.WasHosted(ctx, m.from)), err
+	progress, err := keeper.Progress(ctx, m.deps.Binding(m.from), nil)
+	return progress.Doubtful(m.deps.Addresses.WasHosted(ctx, m.from)), err
 }
 
 func (m *move) isAnotherSubscriber(own address.Address, groupName string) bool {
 	own.Group = groupName
-	return slices.ContainsFunc(m.service.Config().Processes, func(p *config.Process) bool {
+	return slices.ContainsFunc(m.deps.Config().Processes, func(p *config.Process) bool {
 		hasSwitchedToo := m.isSwitch() && p.Name == groupName
-		return p.Name != m.to.Name && (hasSwitchedToo || m.service.Queues.Address(p) == own)
+		return p.Name != m.to.Name && (hasSwitchedToo || m.deps.Queues.Address(p) == own)
 	})
 }

@@ -10,18 +10,17 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/addresses"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/address"
-	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
 
 // FromPrevious brings the jobs and dead letters of a process from its previous addresses to its current one. It goes
 // on after an address that fails, and its error names what stays behind.
-func FromPrevious(ctx context.Context, s *wiring.Service, name string, opts Options) (Report, error) {
-	target, all, err := previousOf(ctx, s, name)
+func FromPrevious(ctx context.Context, deps *Deps, name string, opts Options) (Report, error) {
+	target, all, err := previousOf(ctx, deps, name)
 	if err != nil {
 		return Report{}, err
 	}
-	for _, split := range s.Addresses.FindSplits(ctx, target) {
+	for _, split := range deps.Addresses.FindSplits(ctx, target) {
 		if split.WereSubscribers && split.SharesQueue {
 			return Report{}, host.Errorf(host.ErrInvalid, "%s, and a move would merge their backlogs: %s", split.Message(), split.Remedy())
 		}
@@ -32,7 +31,7 @@ func FromPrevious(ctx context.Context, s *wiring.Service, name string, opts Opti
 	if len(all) == 0 && opts.Note != nil {
 		opts.Note("process " + name + " has no previous address; after a rename, use --from and --to")
 	}
-	m := &move{service: s, to: target, opts: opts}
+	m := &move{deps: deps, to: target, opts: opts}
 	for _, old := range all {
 		if m.room() > 0 {
 			err = errors.Join(err, m.bring(ctx, old))
@@ -80,17 +79,17 @@ func (m *move) noteLeft(old addresses.Previous, counts addresses.Counts) {
 }
 
 // Abandon gives up the previous addresses of a process, or all of one that is removed, and returns them. Their jobs stay at the broker, and count as lost.
-func Abandon(ctx context.Context, s *wiring.Service, name string, dryRun bool) (given []address.Address, _ error) {
-	_, all, err := previousOf(ctx, s, name)
+func Abandon(ctx context.Context, deps *Deps, name string, dryRun bool) (given []address.Address, _ error) {
+	_, all, err := previousOf(ctx, deps, name)
 	if errors.Is(err, host.ErrUnknownProcess) {
-		removed, _ := s.Addresses.OfRemoved(ctx, name) // The process then stays unknown.
+		removed, _ := deps.Addresses.OfRemoved(ctx, name) // The process then stays unknown.
 		if len(removed) > 0 {
 			all, err = withJobs(removed)
 		}
 	}
 	for _, old := range all {
 		if old.GetsCopies && !dryRun {
-			s.Logger().Warn("address.still_bound", "queue", old.Address.Queue, "detail", "the queue keeps filling if it still has its bindings")
+			deps.Logger().Warn("address.still_bound", "queue", old.Address.Queue, "detail", "the queue keeps filling if it still has its bindings")
 		}
 		given = append(given, old.Address)
 		if !dryRun {
@@ -100,16 +99,16 @@ func Abandon(ctx context.Context, s *wiring.Service, name string, dryRun bool) (
 	return given, err
 }
 
-func previousOf(ctx context.Context, s *wiring.Service, name string) (*config.Process, []addresses.Previous, error) {
-	process, err := s.Process(name)
+func previousOf(ctx context.Context, deps *Deps, name string) (*config.Process, []addresses.Previous, error) {
+	process, err := deps.Process(name)
 	if err != nil {
 		return nil, nil, err
 	}
-	_, err = s.Stores.HostsState("previous addresses")
+	_, err = deps.Stores.HostsState("previous addresses")
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w; or define a process for the old queue, and use --from and --to", err)
 	}
-	all, err := s.Addresses.Previous(ctx, process)
+	all, err := deps.Addresses.Previous(ctx, process)
 	if err == nil {
 		all, err = withJobs(all)
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops"
-	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // ProcessStats are the numbers of one process. A nil number is unknown.
@@ -59,22 +58,22 @@ func orUnknown(stats core.QueueStats, err error) (core.QueueStats, error) {
 }
 
 // Overview samples the named processes once, or all that are in use. Errors of brokers come with the result.
-func Overview(ctx context.Context, s *wiring.Service, names []string) (all []ProcessStats, err error) {
+func Overview(ctx context.Context, deps *Deps, names []string) (all []ProcessStats, err error) {
 	var picked []*config.Process
 	for _, name := range names {
-		process, err := s.Process(name)
+		process, err := deps.Process(name)
 		if err != nil {
 			return nil, err
 		}
 		picked = append(picked, process)
 	}
 	if len(names) == 0 {
-		picked = ops.ProcessesInUse(ctx, s.Config(), s.Fleet)
+		picked = ops.ProcessesInUse(ctx, deps.Config(), deps.Fleet)
 	}
-	if len(picked) == 0 && s.Config().Path == "" {
+	if len(picked) == 0 && deps.Config().Path == "" {
 		return nil, host.Errorf(host.ErrInvalid, "name a queue, because a client without a config file knows none")
 	}
-	all = NewObserver(s, s.Queues.FreshSamples(), picked).SampleWithRate(ctx)
+	all = NewObserver(deps, deps.Queues.FreshSamples(), picked).SampleWithRate(ctx)
 	for _, stats := range all {
 		if stats.Err != nil {
 			err = errors.Join(err, fmt.Errorf("count the jobs of %s: %w", stats.Process, stats.Err))

@@ -27,7 +27,7 @@ func (o *Observer) addLoad(ctx context.Context, s *ProcessStats, process *config
 	case view != nil && view.running != nil:
 		s.Running = view.running
 		if s.Retrying != nil { // tracking works, and its records cover the other hosts too
-			s.Running = larger(s.Running, countActive(ctx, o.service.Tracker, process.Name))
+			s.Running = larger(s.Running, countActive(ctx, o.deps.Tracker, process.Name))
 		}
 	}
 	if process.Traits.ReadyIncludesInFlight && broker.Ready != nil && s.Running != nil {

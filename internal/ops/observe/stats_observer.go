@@ -14,7 +14,6 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/history"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/transport"
 )
 
@@ -28,7 +27,7 @@ const (
 // Observer samples processes repeatedly. Their rates come from the history that all hosts
 // write, or else from the metrics of one host. It is not safe for concurrent use.
 type Observer struct {
-	service  *wiring.Service
+	deps     *Deps
 	samples  host.Samples
 	picked   []*config.Process
 	scraper  *hostScraper // nil if no other host is known
@@ -44,8 +43,8 @@ type reading struct {
 }
 
 // NewObserver returns an Observer of the given processes. It needs no closing.
-func NewObserver(s *wiring.Service, samples host.Samples, picked []*config.Process) *Observer {
-	return &Observer{service: s, samples: samples, picked: picked, scraper: newHostScraper(s.Config().Admin)}
+func NewObserver(deps *Deps, samples host.Samples, picked []*config.Process) *Observer {
+	return &Observer{deps: deps, samples: samples, picked: picked, scraper: newHostScraper(deps.Config().Admin)}
 }
 
 // FleetErr returns why the last sample could not read the rates of all hosts, or nil.
@@ -145,9 +144,9 @@ type hostReports struct {
 func (o *Observer) readReports(ctx context.Context) (r hostReports) {
 	ctx, cancel := context.WithTimeout(ctx, statsTimeout)
 	defer cancel()
-	r.fleet, r.fleetErr = o.service.History.Live(ctx, o.names())
+	r.fleet, r.fleetErr = o.deps.History.Live(ctx, o.names())
 	if r.fleetErr == nil {
-		r.load = o.service.Fleet.ReadLoad(ctx)
+		r.load = o.deps.Fleet.ReadLoad(ctx)
 	}
 	if slices.ContainsFunc(o.picked, func(p *config.Process) bool {
 		_, reported := r.fleet[p.Name]
@@ -160,8 +159,8 @@ func (o *Observer) readReports(ctx context.Context) (r hostReports) {
 }
 
 func (o *Observer) readHost(ctx context.Context) map[string]*hostMetrics {
-	own := o.service.Runner.Host()
-	if own != nil && o.service.Role() != host.RoleChild {
+	own := o.deps.Runner.Host()
+	if own != nil && o.deps.Role() != host.RoleChild {
 		return readOwnHost(own)
 	}
 	return o.scraper.read(ctx)

@@ -10,7 +10,6 @@ import (
 	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // UnservedQueue has due jobs, but no process in this config and no live worker.
@@ -42,9 +41,9 @@ func (q UnservedQueue) Remedy() string {
 // UnservedQueues looks at the transports of the enabled processes. A call does little work, and on a Redis with
 // many keys the next call continues the search. It passes over servers that cannot be searched. Errors of
 // the others come with the result.
-func UnservedQueues(ctx context.Context, s *wiring.Service) (found []UnservedQueue, err error) {
-	for _, process := range OnePerTransport(s.Config().Processes) {
-		queues, _, searchErr := SearchTransport(ctx, s, process, 0)
+func UnservedQueues(ctx context.Context, deps *Deps) (found []UnservedQueue, err error) {
+	for _, process := range OnePerTransport(deps.Config().Processes) {
+		queues, _, searchErr := SearchTransport(ctx, deps, process, 0)
 		found = append(found, queues...)
 		if searchErr != nil && !errors.Is(searchErr, errors.ErrUnsupported) {
 			err = errors.Join(err, fmt.Errorf("transport %s: %w", process.Transport, searchErr))
@@ -70,8 +69,8 @@ var ErrNoQueueSearch = host.Errorf(errors.ErrUnsupported, "the transport cannot 
 
 // SearchTransport returns the unserved queues on the transport of a process. It continues an unfinished search
 // for as long as patience allows. searching means that there may be more.
-func SearchTransport(ctx context.Context, s *wiring.Service, process *config.Process, patience time.Duration) (found []UnservedQueue, searching bool, err error) {
-	_, finder, err := host.DriverAs[brokerops.QueueFinder](s.Connections, process.Name, "a search for queues")
+func SearchTransport(ctx context.Context, deps *Deps, process *config.Process, patience time.Duration) (found []UnservedQueue, searching bool, err error) {
+	_, finder, err := host.DriverAs[brokerops.QueueFinder](deps.Connections, process.Name, "a search for queues")
 	if errors.Is(err, errors.ErrUnsupported) || errors.Is(err, host.ErrEmbedded) {
 		return nil, false, ErrNoQueueSearch
 	}
@@ -80,10 +79,10 @@ func SearchTransport(ctx context.Context, s *wiring.Service, process *config.Pro
 	}
 	var known []core.Binding
 	served := map[string]bool{}
-	for _, other := range s.Config().Processes {
+	for _, other := range deps.Config().Processes {
 		switch {
 		case other.Transport == process.Transport:
-			known = append(known, s.Binding(other))
+			known = append(known, deps.Binding(other))
 		case other.Family == process.Family:
 			// Two transports may lead to one server.
 			served[other.Queue] = true
@@ -98,9 +97,9 @@ func SearchTransport(ctx context.Context, s *wiring.Service, process *config.Pro
 		return nil, searching, err
 	}
 	// The broker does not know a worker that is starting or reconnecting.
-	workers, _ := s.Fleet.ReadWorkers(ctx)
+	workers, _ := deps.Fleet.ReadWorkers(ctx)
 	for _, worker := range workers {
-		local := s.Config().Process(worker.Process)
+		local := deps.Config().Process(worker.Process)
 		isOnAnotherBroker := local != nil && local.Transport == worker.Transport && local.Family != process.Family
 		if !isOnAnotherBroker {
 			served[worker.Queue] = true

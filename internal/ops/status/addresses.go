@@ -22,7 +22,7 @@ func previousAddresses(ctx context.Context, f *facts) (problems []Problem, unkno
 	errs := make([]error, len(found))
 	for i, process := range f.config.Processes {
 		if len(f.onlyProcesses) == 0 || f.covers(process) {
-			checking.Go(func() { found[i], errs[i] = jobsLeftBehind(ctx, f.service.Addresses, process) })
+			checking.Go(func() { found[i], errs[i] = jobsLeftBehind(ctx, f.deps.Addresses, process) })
 		}
 	}
 	checking.Wait()
@@ -120,7 +120,7 @@ func describePrevious(ctx context.Context, process string, old addresses.Previou
 // isPreviousAddress reports whether previousAddresses covers a queue.
 func (f *facts) isPreviousAddress(ctx context.Context, transportName, queueName string) bool {
 	return slices.ContainsFunc(f.config.Processes, func(process *config.Process) bool {
-		queues, _ := f.service.Queues.WithPrevious(ctx, process.Name) // That check reports an error.
+		queues, _ := f.deps.Queues.WithPrevious(ctx, process.Name) // That check reports an error.
 		return slices.ContainsFunc(queues[min(1, len(queues)):], func(old *config.Process) bool {
 			return old.Transport == transportName && old.Queue == queueName
 		})

@@ -43,7 +43,7 @@ func (q queue) readBacklogHistory(ctx context.Context) (sum backlogHistory) {
 		return sum
 	}
 	for _, period := range []string{"5m", "1h", "1d"} {
-		timeline, err := q.facts.service.History.Read(ctx, history.Query{Range: period, Process: q.Process})
+		timeline, err := q.facts.deps.History.Read(ctx, history.Query{Range: period, Process: q.Process})
 		if err != nil {
 			break
 		}

@@ -21,7 +21,7 @@ func readBreakers(ctx context.Context, f *facts) ([]breaker.Status, error) {
 	if f.stateStore().down != nil {
 		return nil, errStateDown
 	}
-	all, err := f.service.Breakers.List(ctx, "")
+	all, err := f.deps.Breakers.List(ctx, "")
 	return slices.DeleteFunc(all, func(s breaker.Status) bool { return s.State != breaker.Open }), err
 }
 

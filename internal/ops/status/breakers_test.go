@@ -1,4 +1,4 @@
-package status
+package status_test
 
 import (
 	"strings"
@@ -36,13 +36,4 @@ func TestOpenBreakerStandsForItsBacklog(t *testing.T) {
 		sim.Advance(2 * time.Minute)
 		s.expect()
 	})
-}
-
-func TestPauseNamesItsJobAndTimeButNoValueOfTheAnswer(t *testing.T) {
-	t.Parallel()
-	const pause = `held until 2026-01-02T03:04:05Z by job "order-7": `
-	got := describeDetail(new(facts), breaker.Status{Cause: breaker.ByRetryAfter, JobID: "order-7", Detail: pause + `HTTP 429: quota of "acme" is used up`})
-	if want := pause + "HTTP 429: quota of <*> is used up"; got != want {
-		t.Errorf("got %s, want %s", got, want)
-	}
 }

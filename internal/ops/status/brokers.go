@@ -39,7 +39,7 @@ func brokersDown(ctx context.Context, f *facts) (problems []Problem, unknown err
 		failed := slices.DeleteFunc(slices.Clone(b.queues), func(q queue) bool { return q.Err == nil })
 		switch {
 		case b.isDown():
-			problems = append(problems, brokerOutage(f, b, diagnose(ctx, f.service.Connections, b.name, failed[0].Err)))
+			problems = append(problems, brokerOutage(f, b, diagnose(ctx, f.deps.Connections, b.name, failed[0].Err)))
 		case f.lacksStandby(b.name):
 			problems = append(problems, brokerOutage(f, b, pgsql.ErrNoStandby))
 		case len(failed) > 0: // For example, one node of a cluster or the store of the dead letters has failed.
@@ -68,7 +68,7 @@ func brokerOutage(f *facts, b broker, err error) Problem {
 		outage: outageOf(f.config, b.name, cause),
 	}
 	if cause == writeerr.Unreachable {
-		problem.Message = cannotReach(f.service.Settings, title)
+		problem.Message = cannotReach(f.deps.Settings, title)
 	}
 	if cause == writeerr.NoConnections {
 		problem.Message = title + noConnectionLeft
@@ -76,7 +76,7 @@ func brokerOutage(f *facts, b broker, err error) Problem {
 	others := f.othersFetching(b.name)
 	if others > 0 && (cause == writeerr.Unreachable || cause == writeerr.Unknown) {
 		problem.Severity = Warning
-		problem.Message = cannotReach(f.service.Settings, title) + ", while " + count(others, "other host can", "other hosts can")
+		problem.Message = cannotReach(f.deps.Settings, title) + ", while " + count(others, "other host can", "other hosts can")
 	}
 	problem.say(problem.Message, describe(err))
 	return problem

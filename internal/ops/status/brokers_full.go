@@ -83,11 +83,11 @@ func probeWrites(ctx context.Context, f *facts) map[string]error {
 }
 
 func probeWrite(ctx context.Context, f *facts, name string) error {
-	bindings := slicex.Map(f.processesOn(name), func(process string) core.Binding { return f.service.Binding(f.config.Process(process)) })
+	bindings := slicex.Map(f.processesOn(name), func(process string) core.Binding { return f.deps.Binding(f.config.Process(process)) })
 	if len(bindings) == 0 {
 		return nil
 	}
-	_, checker, err := host.DriverAs[brokerops.CapacityChecker](f.service.Connections, bindings[0].Process, "status")
+	_, checker, err := host.DriverAs[brokerops.CapacityChecker](f.deps.Connections, bindings[0].Process, "status")
 	if errors.Is(err, errors.ErrUnsupported) {
 		// A broker without this check goes down when it is full.
 		return nil

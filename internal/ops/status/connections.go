@@ -51,7 +51,7 @@ func readMeters(ctx context.Context, f *facts) map[string]connlimit.Usage {
 	usages := map[string]connlimit.Usage{}
 	var mu sync.Mutex
 	var reading sync.WaitGroup
-	for name, driver := range f.service.Stores.ServersOf(f.covers) {
+	for name, driver := range f.deps.Stores.ServersOf(f.covers) {
 		meter := connlimit.MeterOf(driver)
 		if meter == nil {
 			continue
@@ -101,7 +101,7 @@ func ourShare(ctx context.Context, f *facts, server limitedServer, usage connlim
 		return fmt.Sprintf(", and consumer holds %d of them", usage.Ours)
 	}
 	held := 0
-	for transport, n := range f.service.Fleet.ReadConnections(ctx) {
+	for transport, n := range f.deps.Fleet.ReadConnections(ctx) {
 		if serverOf(f.config, transport) == server.address {
 			held += n
 		}
@@ -113,7 +113,7 @@ func ourShare(ctx context.Context, f *facts, server limitedServer, usage connlim
 }
 
 func limitedTransports(ctx context.Context, f *facts) (servers []limitedServer) {
-	drivers := f.service.Stores.ServersOf(f.covers)
+	drivers := f.deps.Stores.ServersOf(f.covers)
 	for _, name := range slices.Sorted(maps.Keys(drivers)) {
 		server := limitedServer{name: name, title: "the server of transport " + name, address: serverOf(f.config, name)}
 		database, isSQL := drivers[name].(host.SQLDriver)
@@ -138,7 +138,7 @@ func limitedTransports(ctx context.Context, f *facts) (servers []limitedServer) 
 
 func limitedDatabases(ctx context.Context, f *facts) (servers []limitedServer) {
 	for _, entry := range f.databasesInUse() {
-		db, err := f.service.Databases.Open(entry)
+		db, err := f.deps.Databases.Open(entry)
 		if err != nil || db.Dialect != sqldb.Postgres {
 			continue
 		}

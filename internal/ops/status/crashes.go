@@ -20,7 +20,7 @@ const (
 
 // repeatedCrashes returns one problem for all hosts that were restarted after a crash, or none.
 func repeatedCrashes(ctx context.Context, f *facts) ([]Problem, error) {
-	crashes, err := f.service.Fleet.ReadCrashes(ctx)
+	crashes, err := f.deps.Fleet.ReadCrashes(ctx)
 	crashes = slices.DeleteFunc(crashes, func(c state.Report[fleet.Crash]) bool {
 		return !slices.ContainsFunc(c.Value.Processes, f.isOwn)
 	})

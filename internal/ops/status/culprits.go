@@ -7,7 +7,6 @@ import (
 	"github.com/goconsumer/consumer/internal/base/writeerr"
 	"github.com/goconsumer/consumer/internal/feature/fleet"
 	"github.com/goconsumer/consumer/internal/feature/outcome"
-	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 func hostOf(h fleet.HostStatus) outcome.Host { return outcome.Host{Name: h.Name, PID: h.PID} }
@@ -48,12 +47,12 @@ func (p *Problem) blame(hosts []outcome.Host) {
 }
 
 // DescribeHosts is fleet.Describe, in which a host is also degraded if a problem blames it.
-func DescribeHosts(ctx context.Context, s *wiring.Service) (fleet.Overview, error) {
-	overview, err := s.Fleet.Describe(ctx)
+func DescribeHosts(ctx context.Context, deps *Deps) (fleet.Overview, error) {
+	overview, err := deps.Fleet.Describe(ctx)
 	if err != nil {
 		return overview, err
 	}
-	f := newFacts(ctx, s, nil)
+	f := newFacts(ctx, deps, nil)
 	// The store has just answered.
 	f.stateStore = func() storeHealth { return storeHealth{} }
 	f.hosts = func() (fleet.Overview, error) { return overview, nil }

@@ -89,7 +89,7 @@ func cannotReach(settings *host.Settings, server string) string {
 
 // othersFetching counts the other hosts that report to be fetching from a transport. It is 0 unless this program is a host.
 func (f *facts) othersFetching(transport string) (hosts int64) {
-	own := f.service.Fleet.OwnID()
+	own := f.deps.Fleet.OwnID()
 	if own == "" {
 		return 0
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/outcome"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/observe"
-	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // errStateDown replaces the errors of the checks that need the state store. Its own problem has the cause.
@@ -24,8 +23,8 @@ var errStateFull = errors.New("the state store is full")
 
 // facts are the readings that several checks need. Each is taken once, and callers must not modify it.
 type facts struct {
-	service *wiring.Service
-	config  *config.Config
+	deps   *Deps
+	config *config.Config
 	// onlyProcesses names the processes whose queues are read. If it is empty, readQueues chooses.
 	onlyProcesses []string
 
@@ -54,17 +53,17 @@ type queue struct {
 	facts  *facts
 }
 
-func newFacts(ctx context.Context, s *wiring.Service, sample Sampler) *facts {
-	f := &facts{service: s, config: s.Config()}
+func newFacts(ctx context.Context, deps *Deps, sample Sampler) *facts {
+	f := &facts{deps: deps, config: deps.Config()}
 	f.meters = wait.Once(func() map[string]connlimit.Usage { return readMeters(ctx, f) })
-	f.stateStore = wait.Once(func() storeHealth { return probeState(ctx, s.Stores) })
-	f.trackingStore = wait.Once(func() storeHealth { return probeTracking(ctx, s) })
+	f.stateStore = wait.Once(func() storeHealth { return probeState(ctx, deps.Stores) })
+	f.trackingStore = wait.Once(func() storeHealth { return probeTracking(ctx, deps) })
 	f.stores = wait.Once(func() []storeHealth { return probeStores(ctx, f) })
 	f.hosts = onceOrError(func() (fleet.Overview, error) {
 		if f.stateStore().down != nil {
 			return fleet.Overview{}, errStateDown
 		}
-		overview, err := s.Fleet.Read(ctx)
+		overview, err := deps.Fleet.Read(ctx)
 		anyReports := slices.ContainsFunc(overview.Hosts, func(h fleet.HostStatus) bool { return h.Health != fleet.HealthLost })
 		if !anyReports && f.withWriteErrors(f.stateStore()).full {
 			return fleet.Overview{}, errStateFull
@@ -118,7 +117,7 @@ func (f *facts) queueOf(process string) queue {
 
 // readQueues covers the enabled processes, and the others that a listed host runs.
 func readQueues(ctx context.Context, f *facts, sample Sampler) (queues []queue) {
-	samples := f.service.Queues.FreshSamples()
+	samples := f.deps.Queues.FreshSamples()
 	sampled := map[string]bool{}
 	add := func(all []observe.ProcessStats) {
 		for _, stats := range all {
@@ -128,34 +127,34 @@ func readQueues(ctx context.Context, f *facts, sample Sampler) (queues []queue) 
 		}
 	}
 	if len(f.onlyProcesses) > 0 {
-		add(observeQueues(ctx, f.service, samples, f.covers))
+		add(observeQueues(ctx, f.deps, samples, f.covers))
 		return queues
 	}
 	if sample != nil {
-		samples = f.service.Queues.Samples()
+		samples = f.deps.Queues.Samples()
 		add(sample(ctx))
 	} else {
-		add(observeQueues(ctx, f.service, samples, f.covers))
+		add(observeQueues(ctx, f.deps, samples, f.covers))
 	}
 	overview, _ := f.hosts() // the checks of hosts report an error
 	hosted := hostedBy(overview.Hosts...)
-	add(observeQueues(ctx, f.service, samples, func(p *config.Process) bool { return !sampled[p.Name] && slices.Contains(hosted, p.Name) }))
+	add(observeQueues(ctx, f.deps, samples, func(p *config.Process) bool { return !sampled[p.Name] && slices.Contains(hosted, p.Name) }))
 	return queues
 }
 
 // SharedSampler reads the samples of the fleet, for a caller that checks again and again.
-func SharedSampler(s *wiring.Service) Sampler {
+func SharedSampler(deps *Deps) Sampler {
 	return func(ctx context.Context) []observe.ProcessStats {
-		return observeQueues(ctx, s, s.Queues.Samples(), func(p *config.Process) bool { return p.Enabled })
+		return observeQueues(ctx, deps, deps.Queues.Samples(), func(p *config.Process) bool { return p.Enabled })
 	}
 }
 
-func observeQueues(ctx context.Context, s *wiring.Service, samples host.Samples, wanted func(*config.Process) bool) []observe.ProcessStats {
-	picked := slices.DeleteFunc(slices.Clone(s.Config().Processes), func(p *config.Process) bool { return !wanted(p) })
+func observeQueues(ctx context.Context, deps *Deps, samples host.Samples, wanted func(*config.Process) bool) []observe.ProcessStats {
+	picked := slices.DeleteFunc(slices.Clone(deps.Config().Processes), func(p *config.Process) bool { return !wanted(p) })
 	if len(picked) == 0 {
 		return nil
 	}
-	return observe.NewObserver(s, samples, picked).Sample(ctx)
+	return observe.NewObserver(deps.Observe, samples, picked).Sample(ctx)
 }
 
 func onceOrError[T any](read func() (T, error)) func() (T, error) {

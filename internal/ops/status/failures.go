@@ -144,7 +144,7 @@ func (record failureRecord) areDeadLettersOfOtherTypes(ctx context.Context) bool
 	if !gone || letters == nil || time.Since(latest.At) < countLag || !keepsDeadLetters(record.facts.config, record.Process) {
 		return false
 	}
-	tracker := record.facts.service.Tracker
+	tracker := record.facts.deps.Tracker
 	own, err := tracker.Queries.Counts(ctx, record.Process, record.Type)
 	if err != nil || own[tracking.StateDead] > 0 {
 		return false
@@ -155,7 +155,7 @@ func (record failureRecord) areDeadLettersOfOtherTypes(ctx context.Context) bool
 
 // trackedState returns "" if tracking does not tell the state of a job. gone is true if it has no such job.
 func (f *facts) trackedState(ctx context.Context, process, id string) (state tracking.State, gone bool) {
-	tracker := f.service.Tracker
+	tracker := f.deps.Tracker
 	if tracker == nil || id == "" || f.trackingStore().down != nil {
 		return "", false
 	}

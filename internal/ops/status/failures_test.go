@@ -1,19 +1,18 @@
-package status
+package status_test
 
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/base/writeerr"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/outcome"
 	"github.com/goconsumer/consumer/internal/feature/tracking/track"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
+	"github.com/goconsumer/consumer/internal/ops/status"
 	"github.com/goconsumer/consumer/internal/shared/supervision"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
@@ -59,7 +58,7 @@ func TestDeadJobsEndWithTheirDeadLetters(t *testing.T) {
 			return nil
 		}
 		s.expect("warning jobs_dead report") // The broker's count may be late.
-		sim.Advance(countLag)
+		sim.Advance(status.CountLag)
 		s.expect()
 		s.operator.Config().Process("report").DeadLetter.Driver = supervision.DeadLogOnly
 		s.contains(s.expect("warning jobs_dead report").Problems[0].Remedy, "only in the log")
@@ -72,7 +71,7 @@ func TestRemovedDeadJobsEndBesideThoseOfAnotherType(t *testing.T) {
 		s.publishIDs("a")
 		other := &core.Job{V: 1, ID: "b", Type: "other", Payload: []byte("{}"), Attempt: 1}
 		testenv.Must(s.t, errors.Join(s.operator.Publishers.Publish(t.Context(), "report", []core.Outgoing{{Job: other}})...))
-		sim.Advance(2 * countLag)
+		sim.Advance(2 * status.CountLag)
 		tracker := s.operator.Tracker
 		ref, err := tracker.Actions.RefOf(t.Context(), "a")
 		testenv.Must(s.t, err)
@@ -170,7 +169,7 @@ func TestFailedWorkflowEndsWithItsRetry(t *testing.T) {
 		sim.Advance(time.Minute)
 		summary := s.expect("warning workflows_failed import")
 		s.contains(summary.Problems[0].Message, `in step "a" of type "flaky": no such table`)
-		if own := Narrow(summary, func(process string) bool { return process == "mail" }); own.Status != OK {
+		if own := status.Narrow(summary, func(process string) bool { return process == "mail" }); own.Status != status.OK {
 			t.Errorf("a token for another process sees %+v", own)
 		}
 		s.dying.Store(false)
@@ -178,33 +177,6 @@ func TestFailedWorkflowEndsWithItsRetry(t *testing.T) {
 		sim.Advance(5 * time.Second)
 		s.expect()
 	})
-}
-
-func TestOneServerIsOneProblemUnlessTheCausesDiffer(t *testing.T) {
-	t.Parallel()
-	down := func(id, server string, err error) Problem {
-		return Problem{ID: id, outage: outage{user: id, server: server, cause: writeerr.CauseOf(err), broker: id == "queues"}}
-	}
-	refused := errors.New("dial tcp 10.0.0.1:6379: connect: connection refused")
-	queues := down("queues", "a", fmt.Errorf("count: %w", context.DeadlineExceeded))
-	queues.Processes = []string{"mail"}
-	listed, hidden := separate([]Problem{
-		down("state", "a", fmt.Errorf("state store: %w", refused)),
-		down("tracking", "a", refused),
-		down("outbox", "a", serverError("28P01")),
-		down("dead letters", "b", refused),
-		queues,
-	})
-	var ids []string
-	for _, p := range listed {
-		ids = append(ids, p.ID)
-	}
-	if got := fmt.Sprint(ids, hidden); got != "[outbox dead letters queues] [state tracking]" {
-		t.Fatalf("got %s", got)
-	}
-	if last := listed[2]; last.Message != "; that server also holds state and tracking" || last.Processes != nil {
-		t.Errorf("the broker's problem is %+v", last)
-	}
 }
 
 func TestFailureRateEndsAMinuteAfterTheRecovery(t *testing.T) {
@@ -230,17 +202,6 @@ func TestJobThatTimesOutTwiceKeepsFailing(t *testing.T) {
 		sim.Advance(70 * time.Second)
 		s.contains(s.expect("warning jobs_failing report").Problems[0].Message, "2 times so far")
 	})
-}
-
-func TestQueueOfAnotherProjectIsNotUnknown(t *testing.T) {
-	t.Parallel()
-	f := &facts{config: &config.Config{Processes: []*config.Process{{}}}}
-	f.config.Processes[0].Queue = "consumer-shop-1a2b"
-	for queue, want := range map[string]bool{"consumer-blog-9f8e": true, "consumer-shop-1a2b-mail": false, "ordrs": false} {
-		if got := isOfAnotherProject(f.config, queue); got != want {
-			t.Errorf("%s: got %t", queue, got)
-		}
-	}
 }
 
 func TestFailedWorkflowsAreCountedForAWhile(t *testing.T) {
@@ -279,22 +240,6 @@ func TestAnIncidentCountsTheDeadJobsOfAllItsTypes(t *testing.T) {
 	})
 }
 
-func TestAnIncidentShowsAllItsProcesses(t *testing.T) {
-	deaths := func(process string, jobs int64) Problem {
-		return Problem{
-			Kind: "jobs_dead", Subject: process, Processes: []string{process}, Type: "send", deadJobs: jobs,
-			Message: "jobs died in " + process, Page: page("failures", "process", process),
-		}
-	}
-	both := NewIncident([]Problem{deaths("orders", 30), deaths("mail", 2)})
-	if both.Page != "#/failures" || both.Message != `jobs died in orders; also "send" in mail; 32 jobs died in all` {
-		t.Errorf("got %q with the page %s", both.Message, both.Page)
-	}
-	if one := NewIncident([]Problem{deaths("orders", 30)}); one.Page != "#/failures?process=orders" {
-		t.Errorf("one process has the page %s", one.Page)
-	}
-}
-
 func TestFailuresThatGoOnKeepTheirStart(t *testing.T) {
 	for kind, deadline := range map[string]time.Duration{"jobs_dead": time.Hour, "jobs_failing": -time.Second} {
 		t.Run(kind, func(t *testing.T) {
@@ -311,8 +256,8 @@ func TestFailuresThatGoOnKeepTheirStart(t *testing.T) {
 						testenv.Must(t, errors.Join(s.operator.Publishers.Publish(t.Context(), "report", []core.Outgoing{{Job: job}})...))
 						sim.Advance(10 * time.Second)
 					}
-					problems := Check(t.Context(), s.operator, nil).Problems
-					i := slices.IndexFunc(problems, func(p Problem) bool { return p.Kind == kind })
+					problems := status.Check(t.Context(), s.operator.ForStatus(), nil).Problems
+					i := slices.IndexFunc(problems, func(p status.Problem) bool { return p.Kind == kind })
 					if i < 0 || problems[i].Since.Sub(began).Abs() > time.Second {
 						t.Errorf("the failures began at %s, but the problems are %+v", began, problems)
 					}

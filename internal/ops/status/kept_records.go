@@ -20,9 +20,9 @@ func keptRecords(ctx context.Context, f *facts) (problems []Problem, _ error) {
 			continue
 		}
 		// Another check reports a broker that does not answer.
-		driver, _ := f.service.Connections.CurrentDriver(process.Transport)
+		driver, _ := f.deps.Connections.CurrentDriver(process.Transport)
 		if trimmer, trims := driver.(brokerops.Trimmer); trims {
-			checking.Go(func() { found[i], _ = trimmer.CheckTrimming(ctx, f.service.Binding(process)) })
+			checking.Go(func() { found[i], _ = trimmer.CheckTrimming(ctx, f.deps.Binding(process)) })
 		}
 	}
 	checking.Wait()

@@ -17,7 +17,7 @@ import (
 
 // lostJobs has one problem for each process with a job that the hosts' reconciler has not found.
 func lostJobs(ctx context.Context, f *facts) (problems []Problem, _ error) {
-	tracker := f.service.Tracker
+	tracker := f.deps.Tracker
 	// The problem of a store that is down says that its records are out of date.
 	if tracker == nil || f.trackingStore().down != nil {
 		return nil, nil
@@ -37,7 +37,7 @@ func missingJobs(ctx context.Context, f *facts, tracker *track.Tracker) (jobs []
 	if f.needState() != nil {
 		return recentlyLost(ctx, tracker)
 	}
-	reports, err := f.service.Tracking.ReadMissing(ctx)
+	reports, err := f.deps.Tracking.ReadMissing(ctx)
 	if err != nil {
 		return recentlyLost(ctx, tracker)
 	}

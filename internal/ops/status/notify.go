@@ -26,7 +26,7 @@ func failingWebhooks(ctx context.Context, f *facts) ([]Problem, error) {
 	if f.stateStore().down != nil {
 		return nil, errStateDown
 	}
-	reports, err := readNotifyErrors(ctx, f.service.Stores)
+	reports, err := readNotifyErrors(ctx, f.deps.Stores)
 	if len(reports) == 0 {
 		return nil, err
 	}

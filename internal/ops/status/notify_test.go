@@ -1,10 +1,11 @@
-package status
+package status_test
 
 import (
 	"errors"
 	"testing"
 	"time"
 
+	"github.com/goconsumer/consumer/internal/ops/status"
 	"github.com/goconsumer/consumer/internal/testenv"
 )
 
@@ -17,7 +18,7 @@ func TestTheRemedyOfAFailedPostNamesTheKeyAtFault(t *testing.T) {
 			onSite(t, twoProcesses+withState+"notify: {url: 'http://chat.test/'}\n", func(t *testing.T, s *site) {
 				store, _, err := s.operator.Stores.FleetStore()
 				testenv.Must(t, err)
-				testenv.Must(t, ReportNotifyError(t.Context(), store, "chat", errors.New(cause), time.Minute))
+				testenv.Must(t, status.ReportNotifyError(t.Context(), store, "chat", errors.New(cause), time.Minute))
 				s.contains(s.expect("warning notify_failing").Problems[0].Remedy, remedy)
 			})
 		})

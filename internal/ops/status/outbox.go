@@ -16,10 +16,10 @@ import (
 // stalledOutbox finds the jobs that an application has committed, and that have reached no queue.
 func stalledOutbox(ctx context.Context, f *facts) (problems []Problem, _ error) {
 	entry := f.config.Outbox.Database
-	if entry == (config.Database{}) || f.service.Embedded() {
+	if entry == (config.Database{}) || f.deps.Embedded() {
 		return nil, nil
 	}
-	db, err := f.service.Databases.Open(entry)
+	db, err := f.deps.Databases.Open(entry)
 	if err != nil {
 		return nil, err
 	}

@@ -107,7 +107,7 @@ func readWithoutWorker(f *facts) (map[string]bool, error) {
 	if err != nil && !errors.Is(err, errOneHost) {
 		return nil, err
 	}
-	names, certain := f.service.Fleet.WithoutWorker(overview)
+	names, certain := f.deps.Fleet.WithoutWorker(overview)
 	if !certain && len(names) > 0 {
 		return nil, errors.New("a host has more processes than its heartbeat lists")
 	}

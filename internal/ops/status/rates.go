@@ -104,7 +104,7 @@ func readFailureRates(ctx context.Context, f *facts) (map[string]failureRate, er
 			continue
 		}
 		isRead[record.Process] = true
-		types, err := f.service.History.Recent(ctx, record.Process, outcome.RetryWindow)
+		types, err := f.deps.History.Recent(ctx, record.Process, outcome.RetryWindow)
 		if err != nil {
 			return rates, err
 		}

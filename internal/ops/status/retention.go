@@ -10,7 +10,7 @@ import (
 const forecastShare = 0.25
 
 func fillingStore(ctx context.Context, f *facts) ([]Problem, error) {
-	tracker := f.service.Tracker
+	tracker := f.deps.Tracker
 	store := f.trackingStore()
 	// A store that is down or full has its own problem.
 	if tracker == nil || store.down != nil || store.full {

@@ -20,7 +20,7 @@ func readSchedules(ctx context.Context, f *facts) (found unhealthySchedules, err
 	if err := f.needState(); err != nil {
 		return found, err
 	}
-	found.all, found.truncated, err = f.service.Schedules.Unhealthy(ctx)
+	found.all, found.truncated, err = f.deps.Schedules.Unhealthy(ctx)
 	return found, err
 }
 
@@ -103,7 +103,7 @@ func droppedTicks(ctx context.Context, f *facts) (problems []Problem, _ error) {
 	if err := f.needState(); err != nil {
 		return nil, err
 	}
-	drops, _, err := f.service.Schedules.RecentDrops(ctx)
+	drops, _, err := f.deps.Schedules.RecentDrops(ctx)
 	listed := map[string]bool{}
 	for _, drop := range drops {
 		if listed[drop.Process] || time.Since(drop.NotedAt) >= dropWindow {

@@ -1,4 +1,4 @@
-package status
+package status_test
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/ops/status"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 	"github.com/goconsumer/consumer/internal/testenv/sim/wired"
@@ -33,7 +34,7 @@ type site struct {
 	t        *testing.T
 	broker   *faultyDriver
 	operator *wiring.Service
-	sampler  Sampler
+	sampler  status.Sampler
 	dying    atomic.Bool // jobs of the type "flaky" die
 }
 
@@ -104,9 +105,9 @@ func (s *site) publish(process, jobType string, n int, delay time.Duration) {
 }
 
 // expect compares the problems, as "severity kind subject", and the unchecked kinds, as "? kind".
-func (s *site) expect(want ...string) Summary {
+func (s *site) expect(want ...string) status.Summary {
 	s.t.Helper()
-	summary := Check(s.t.Context(), s.operator, s.sampler)
+	summary := status.Check(s.t.Context(), s.operator.ForStatus(), s.sampler)
 	if got := outline(summary); !slices.Equal(got, want) {
 		s.t.Fatalf("got %q, want %q\n%+v", got, want, summary)
 	}
@@ -115,13 +116,13 @@ func (s *site) expect(want ...string) Summary {
 			s.t.Errorf("a problem lacks its remedy: %+v", p)
 		}
 	}
-	if (summary.Status == OK) != (len(want) == 0) {
+	if (summary.Status == status.OK) != (len(want) == 0) {
 		s.t.Errorf("the status is %s with %q", summary.Status, want)
 	}
 	return summary
 }
 
-func outline(summary Summary) (lines []string) {
+func outline(summary status.Summary) (lines []string) {
 	for _, p := range summary.Problems {
 		subject := p.Subject
 		if p.Kind == "host_lost" {

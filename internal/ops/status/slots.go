@@ -76,7 +76,7 @@ func addBlock(blocks []block, p fleet.HostProcess) []block {
 // longestNormalBlock returns for how long the jobs of a type may hold all slots.
 func (f *facts) longestNormalBlock(ctx context.Context, p fleet.HostProcess) (time.Duration, error) {
 	const never = time.Duration(1<<63 - 1)
-	usual, known, err := f.service.History.UsualRunTime(ctx, p.Process, p.BlockedBy)
+	usual, known, err := f.deps.History.UsualRunTime(ctx, p.Process, p.BlockedBy)
 	if err != nil {
 		return never, err
 	}
@@ -140,7 +140,7 @@ func judgeRun(ctx context.Context, history *history.Feature, process *config.Pro
 
 func (q queue) hungJob(ctx context.Context) (_ fleet.HostJob, found bool) {
 	for _, job := range q.facts.longJobs(q.Process) {
-		if hangs, _ := judgeRun(ctx, q.facts.service.History, q.config, job); hangs {
+		if hangs, _ := judgeRun(ctx, q.facts.deps.History, q.config, job); hangs {
 			return job, true
 		}
 	}

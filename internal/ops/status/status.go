@@ -16,7 +16,6 @@ import (
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/observe"
 	"github.com/goconsumer/consumer/internal/pgsql"
-	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // timeout bounds Check. It leaves time for a sample whose broker does not answer.
@@ -150,36 +149,36 @@ type Sampler func(context.Context) []observe.ProcessStats
 
 // Check runs all checks at once, and returns within eight seconds whatever the servers do. Apart from
 // storing the workflows that transactions have committed, it changes nothing. sample may be nil; a caller that samples anyway passes its own.
-func Check(ctx context.Context, s *wiring.Service, sample Sampler) Summary {
-	return checkAll(ctx, s, sample, nil)
+func Check(ctx context.Context, deps *Deps, sample Sampler) Summary {
+	return checkAll(ctx, deps, sample, nil)
 }
 
 // CheckProcesses is Check followed by OfProcesses. It does not read the queues of other processes, whose
 // brokers may be down.
-func CheckProcesses(ctx context.Context, s *wiring.Service, names []string) Summary {
-	return OfProcesses(checkAll(ctx, s, nil, names), names)
+func CheckProcesses(ctx context.Context, deps *Deps, names []string) Summary {
+	return OfProcesses(checkAll(ctx, deps, nil, names), names)
 }
 
 // storeCommittedWorkflows puts their first steps into the queues, where the checks see that no worker takes them.
-func storeCommittedWorkflows(ctx context.Context, s *wiring.Service) {
-	if s.Role() == host.RoleHost { // It does so all the time.
+func storeCommittedWorkflows(ctx context.Context, deps *Deps) {
+	if deps.Role() == host.RoleHost { // It does so all the time.
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout/8)
 	defer cancel()
-	s.Inserts.CarryOut(ctx, brokerops.WorkflowRequest, "")
+	deps.Inserts.CarryOut(ctx, brokerops.WorkflowRequest, "")
 }
 
-func checkAll(ctx context.Context, s *wiring.Service, sample Sampler, onlyProcesses []string) Summary {
+func checkAll(ctx context.Context, deps *Deps, sample Sampler, onlyProcesses []string) Summary {
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("there was no answer within %s", timeout))
 	defer cancel()
-	storeCommittedWorkflows(ctx, s)
+	storeCommittedWorkflows(ctx, deps)
 	ctx = pgsql.GatherReads(ctx)
 	type result struct {
 		problems []Problem
 		err      error
 	}
-	known := newFacts(ctx, s, sample)
+	known := newFacts(ctx, deps, sample)
 	known.onlyProcesses = onlyProcesses
 	known.awaitMeters()
 	results := make([]chan result, len(checks))

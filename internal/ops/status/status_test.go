@@ -1,4 +1,4 @@
-package status
+package status_test
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/feature/workflow"
 	"github.com/goconsumer/consumer/internal/ops/observe"
+	"github.com/goconsumer/consumer/internal/ops/status"
 	"github.com/goconsumer/consumer/internal/shared/schedule"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
@@ -27,7 +28,7 @@ func TestQueueWithJobsNeedsAWorker(t *testing.T) {
 		s.publish("report", "quick", 2, 0)
 		sim.Advance(10 * time.Minute) // the backlog is also old, which is the same problem
 		summary := s.expect("critical no_worker report")
-		s.contains(summary.Status, Critical)
+		s.contains(summary.Status, status.Critical)
 		s.contains(summary.Problems[0].Message, "process report has 2 jobs and no live worker")
 		s.contains(summary.Problems[0].Command, "consumer run --process=report")
 		s.start()
@@ -42,7 +43,7 @@ func TestLostHostIsAProblemAndRunsNoHandlers(t *testing.T) {
 		s.expect()
 		running := func(want int64) {
 			t.Helper()
-			all, err := observe.Overview(t.Context(), s.operator, []string{"mail"})
+			all, err := observe.Overview(t.Context(), s.operator.ForObserve(), []string{"mail"})
 			if err != nil || all[0].Running == nil || *all[0].Running != want {
 				t.Errorf("got %+v, %v; want %d running", all, err, want)
 			}
@@ -56,6 +57,8 @@ func TestLostHostIsAProblemAndRunsNoHandlers(t *testing.T) {
 	})
 }
 
+func isPaused(stats observe.ProcessStats) bool { return stats.Paused != nil && *stats.Paused }
+
 func TestPauseOfAllHostsIsListedWithItsBacklog(t *testing.T) {
 	onSite(t, twoProcesses+withState, func(t *testing.T, s *site) {
 		s.start()
@@ -66,8 +69,8 @@ func TestPauseOfAllHostsIsListedWithItsBacklog(t *testing.T) {
 		problem := s.expect("warning paused mail").Problems[0]
 		s.contains(problem.Message, "process mail is paused on all hosts, with 3 ready jobs")
 		s.contains(problem.Command, "consumer resume --process=mail")
-		all, err := observe.Overview(t.Context(), s.operator, nil)
-		if err != nil || !orZero(all[0].Paused) || orZero(all[1].Paused) {
+		all, err := observe.Overview(t.Context(), s.operator.ForObserve(), nil)
+		if err != nil || !isPaused(all[0]) || isPaused(all[1]) {
 			t.Errorf("the statistics are %+v, %v; want only mail paused", all, err)
 		}
 		_, err = s.operator.Fleet.Resume(t.Context(), "mail")
@@ -118,20 +121,20 @@ func TestHistoryStandsInForAnAgeThatTheBrokerLacks(t *testing.T) {
 
 func TestStoreThatHangsIsDownAndHidesNothing(t *testing.T) {
 	onSite(t, twoProcesses+withState, func(t *testing.T, s *site) {
-		sample, err := observe.Overview(t.Context(), s.operator, nil)
+		sample, err := observe.Overview(t.Context(), s.operator.ForObserve(), nil)
 		testenv.Must(s.t, err)
 		s.sampler = func(context.Context) []observe.ProcessStats { return sample } // a sample waits on a mutex, which stops the clock
 		s.State.Hangs.Store(true)
 		began := time.Now()
 		summary := s.expect("critical store_down state", needsState)
-		if took := time.Since(began); took >= timeout {
+		if took := time.Since(began); took >= status.Timeout {
 			t.Errorf("the check took %s on the virtual clock", took)
 		}
 		s.contains(summary.Problems[0].Message, "it does not answer")
-		if got := outline(Without(summary, []string{"store_down", "paused"})); len(got) != 1 || Without(summary, []string{"store_down"}).Status != Unknown {
+		if got := outline(status.Without(summary, []string{"store_down", "paused"})); len(got) != 1 || status.Without(summary, []string{"store_down"}).Status != status.Unknown {
 			t.Errorf("without the store's problem %q is left", got)
 		}
-		if rest := Without(summary, Kinds()); rest.Status != OK {
+		if rest := status.Without(summary, status.Kinds()); rest.Status != status.OK {
 			t.Errorf("without any kind %+v is left", rest)
 		}
 	})
@@ -145,7 +148,7 @@ func TestDriverThatIgnoresItsDeadlineDoesNotDelayTheAnswer(t *testing.T) {
 		}
 		began := time.Now()
 		s.expect("critical schedule_failing tick", "? broker_down process_failing no_worker paused key_blocked old_backlog")
-		if took := time.Since(began); took != timeout {
+		if took := time.Since(began); took != status.Timeout {
 			t.Errorf("the check took %s on the virtual clock", took)
 		}
 	})
@@ -193,7 +196,7 @@ func TestStuckHandlerAndDifferentConfigsAreWarnings(t *testing.T) {
 		s.publish("late", "stuck", 1, 0)
 		sim.Advance(15 * time.Second)
 		s.contains(s.expect("warning process_failing late").Problems[0].Message, "is failing on 1 of 1 host: ")
-		sim.Advance(deployTime)
+		sim.Advance(status.DeployTime)
 		s.expect("warning process_failing late", "warning jobs_dead late", "warning config_differs")
 	})
 }
@@ -244,7 +247,7 @@ func TestHostWithoutAStoreSaysThatItKnowsOnlyItself(t *testing.T) {
 		started, _ := s.start()
 		s.operator = started.Service
 		const others = "? host_lost process_failing config_differs"
-		s.contains(s.expect(others).Status, Unknown)
+		s.contains(s.expect(others).Status, status.Unknown)
 		_, err := s.operator.Fleet.Pause(t.Context(), "report")
 		testenv.Must(s.t, err)
 		s.contains(s.expect("warning paused report", others).Problems[0].Message, "paused on this host")
@@ -254,36 +257,16 @@ func TestHostWithoutAStoreSaysThatItKnowsOnlyItself(t *testing.T) {
 	})
 }
 
-func TestTextForShellsAndPeople(t *testing.T) {
-	t.Parallel()
-	five := slices.Repeat([]queue{{ProcessStats: observe.ProcessStats{Process: "p"}}}, 5)
-	for got, want := range map[string]string{
-		command("run", "--process=it's $(id)"): `consumer run '--process=it'\''s $(id)'`,
-		page("hosts", "q", "a&b #"):            "#/hosts?q=a%26b+%23",
-		page("hosts"):                          "#/hosts",
-		span(119 * time.Second):                "119 s",
-		span(119 * time.Minute):                "119 min",
-		span(47 * time.Hour):                   "47 h",
-		span(48 * time.Hour):                   "2 days",
-		processNames(five):                     "p, p, p and 2 more",
-		processNames(five[:3]):                 "p, p, p",
-	} {
-		if got != want {
-			t.Errorf("got %s, want %s", got, want)
-		}
-	}
-}
-
 func TestNarrowHidesOtherProcesses(t *testing.T) {
 	onSite(t, twoProcesses+withState, func(t *testing.T, s *site) {
 		s.publish("mail", "quick", 1, 0)
 		s.publish("report", "quick", 1, 0)
 		s.broker.full = "no disk space"
 		summary := s.expect("critical broker_full main", "critical no_worker mail", "critical no_worker report")
-		summary.addUnchecked("old_backlog", "the jobs of mail cannot be counted")
-		own := Narrow(summary, func(process string) bool { return process == "report" })
+		status.AddUnchecked(&summary, "old_backlog", "the jobs of mail cannot be counted")
+		own := status.Narrow(summary, func(process string) bool { return process == "report" })
 		want := []string{"critical broker_full main", "critical no_worker report", "? old_backlog"}
-		if text := fmt.Sprint(own); !slices.Equal(outline(own), want) || strings.Contains(text, "mail") || own.Status != Critical {
+		if text := fmt.Sprint(own); !slices.Equal(outline(own), want) || strings.Contains(text, "mail") || own.Status != status.Critical {
 			t.Errorf("got %s", text)
 		}
 		s.contains(own.Problems[1].Message, "no live worker")
@@ -349,17 +332,11 @@ func TestHostOfAnotherProjectWithTheSameProcessNameIsNoWorker(t *testing.T) {
 	})
 }
 
-// serverError is an error of PostgreSQL with that SQLSTATE.
-type serverError string
-
-func (e serverError) Error() string    { return "SQLSTATE " + string(e) }
-func (e serverError) SQLState() string { return string(e) }
-
 func TestRemedyFitsTheErrorOfPostgreSQL(t *testing.T) {
 	onSite(t, twoProcesses+withState, func(_ *testing.T, s *site) {
-		for code, remedy := range map[serverError]string{"53300": "CONNECTION LIMIT", "42P01": "consumer db migrate"} {
+		for code, remedy := range map[status.ServerError]string{"53300": "CONNECTION LIMIT", "42P01": "consumer db migrate"} {
 			s.broker.inspect = func(context.Context, core.Binding, *core.QueueStats) error { return code }
-			s.contains(Check(s.t.Context(), s.operator, nil).Problems[0].Remedy, remedy)
+			s.contains(status.Check(s.t.Context(), s.operator.ForStatus(), nil).Problems[0].Remedy, remedy)
 		}
 	})
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/feature/databases"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
 
@@ -102,19 +101,19 @@ func StoppedWithTracking(cfg *config.Config) string {
 	return "none"
 }
 
-func probeTracking(ctx context.Context, s *wiring.Service) storeHealth {
-	if s.StartupConfig().Tracking == nil {
+func probeTracking(ctx context.Context, deps *Deps) storeHealth {
+	if deps.StartupConfig().Tracking == nil {
 		return storeHealth{}
 	}
 	health := storeHealth{subject: "tracking", title: "the tracking store", effect: "jobs wait"}
-	if StoppedWithTracking(s.StartupConfig()) != "all" {
+	if StoppedWithTracking(deps.StartupConfig()) != "all" {
 		health.effect = "job records are missing or out of date"
 	}
-	health.transport = s.StartupConfig().Tracking.Transport
-	health.server = serverOf(s.StartupConfig(), health.transport)
+	health.transport = deps.StartupConfig().Tracking.Transport
+	health.server = serverOf(deps.StartupConfig(), health.transport)
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	tracker := s.Tracker
+	tracker := deps.Tracker
 	if tracker == nil {
 		return health.judge(host.ErrEmbedded)
 	}
@@ -153,7 +152,7 @@ func probeStores(ctx context.Context, f *facts) []storeHealth {
 	defer cancel()
 	probes := []func() storeHealth{f.stateStore, f.trackingStore}
 	for _, entry := range f.databasesInUse() {
-		probes = append(probes, func() storeHealth { return probeDatabase(ctx, f.service.Databases, entry) })
+		probes = append(probes, func() storeHealth { return probeDatabase(ctx, f.deps.Databases, entry) })
 	}
 	return wait.All(probes, func(probe func() storeHealth) storeHealth { return f.withWriteErrors(probe()) })
 }
@@ -164,10 +163,10 @@ func storesDown(ctx context.Context, f *facts) (problems []Problem, unknown erro
 		if store.down == nil {
 			continue
 		}
-		cause := diagnose(ctx, f.service.Connections, store.transport, store.down)
+		cause := diagnose(ctx, f.deps.Connections, store.transport, store.down)
 		event := store.title + " is down"
 		if writeerr.CauseOf(cause) == writeerr.Unreachable {
-			event = cannotReach(f.service.Settings, store.title)
+			event = cannotReach(f.deps.Settings, store.title)
 		}
 		if writeerr.CauseOf(cause) == writeerr.NoConnections {
 			event = store.title + noConnectionLeft

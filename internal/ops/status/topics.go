@@ -48,11 +48,11 @@ func topicBrokersDown(ctx context.Context, f *facts) (problems []Problem, _ erro
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	errs := wait.All(probed, func(topic *config.Process) error {
-		_, manager, err := host.DriverAs[transport.TopologyManager](f.service.Connections.OrTopic(), topic.Name, "status")
+		_, manager, err := host.DriverAs[transport.TopologyManager](f.deps.Connections.OrTopic(), topic.Name, "status")
 		if err != nil {
 			return nil //nolint:nilerr // An embedded broker, or a driver without this probe, says nothing about an outage.
 		}
-		_, err = manager.DiffTopology(ctx, f.service.Binding(topic))
+		_, err = manager.DiffTopology(ctx, f.deps.Binding(topic))
 		return err
 	})
 	for i, topic := range probed {
@@ -99,8 +99,8 @@ func fewPartitions(ctx context.Context, f *facts) (problems []Problem, unknown e
 	defer cancel()
 	destinations := f.destinations()
 	results := wait.All(destinations, func(to *config.Process) (r result) {
-		if _, checker, err := host.DriverAs[brokerops.PartitionChecker](f.service.Connections.OrTopic(), to.Name, "status"); err == nil {
-			r.shortfalls, r.err = checker.Shortfalls(ctx, f.service.Binding(to))
+		if _, checker, err := host.DriverAs[brokerops.PartitionChecker](f.deps.Connections.OrTopic(), to.Name, "status"); err == nil {
+			r.shortfalls, r.err = checker.Shortfalls(ctx, f.deps.Binding(to))
 		}
 		return r
 	})
@@ -133,12 +133,12 @@ func unreadTopics(ctx context.Context, f *facts) (problems []Problem, unknown er
 	defer cancel()
 	byTransport := map[string][]core.Binding{}
 	for _, process := range f.config.Processes {
-		byTransport[process.Transport] = append(byTransport[process.Transport], f.service.Binding(process))
+		byTransport[process.Transport] = append(byTransport[process.Transport], f.deps.Binding(process))
 	}
 	covered := slicex.Filter(f.config.Processes, f.covers)
 	results := wait.All(covered, func(process *config.Process) (r result) {
-		if _, finder, err := host.DriverAs[brokerops.UnreadFinder](f.service.Connections, process.Name, "status"); err == nil {
-			r.topics, r.err = finder.Unread(ctx, f.service.Binding(process), byTransport[process.Transport])
+		if _, finder, err := host.DriverAs[brokerops.UnreadFinder](f.deps.Connections, process.Name, "status"); err == nil {
+			r.topics, r.err = finder.Unread(ctx, f.deps.Binding(process), byTransport[process.Transport])
 		}
 		return r
 	})

@@ -24,7 +24,7 @@ func (q queue) samplesWithin(ctx context.Context, period time.Duration) []histor
 	case period <= time.Hour:
 		query.Range = "1h"
 	}
-	timeline, _ := q.facts.service.History.Read(ctx, query) // Without the history there is no trend.
+	timeline, _ := q.facts.deps.History.Read(ctx, query) // Without the history there is no trend.
 	return slices.DeleteFunc(timeline.Points, func(p history.TimelinePoint) bool { return p.Ready == nil || timeline.To.Sub(p.At) > period })
 }
 

@@ -84,7 +84,7 @@ func endlessJobs(ctx context.Context, f *facts) (problems []Problem) {
 			if h.Health == fleet.HealthLost || process == nil || process.HandlerTimeout >= 0 || process.BacklogWarning == 0 {
 				continue
 			}
-			if hangs, isCertain := judgeRun(ctx, f.service.History, process, job); hangs && isCertain {
+			if hangs, isCertain := judgeRun(ctx, f.deps.History, process, job); hangs && isCertain {
 				stall := outcome.Stall{Host: hostOf(h), JobID: job.ID, Since: ago(withoutProgress(job)), At: time.Now()}
 				problem := stallProblem(job.Process, job.Type, stall, "has made no progress")
 				problem.explainedBy = []string{idOf("slots_busy", job.Process)}

@@ -11,7 +11,6 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/addresses"
 	"github.com/goconsumer/consumer/internal/ops/observe"
 	"github.com/goconsumer/consumer/internal/shared/address"
-	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // restartTime lets the workers of another config restart, during which their queue looks unknown.
@@ -22,20 +21,20 @@ func unknownQueues(ctx context.Context, f *facts) (problems []Problem, _ error) 
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	// The store's own problem says so if it is down.
-	removed, _ := f.service.Addresses.AllRemoved(ctx)
+	removed, _ := f.deps.Addresses.AllRemoved(ctx)
 	for _, old := range removed {
 		if problem := removedProcessProblem(ctx, old); problem.Message != "" {
 			problems = append(problems, problem)
 		}
 	}
-	queues, err := observe.UnservedQueues(ctx, f.service)
+	queues, err := observe.UnservedQueues(ctx, f.deps.Observe)
 	for _, q := range queues {
-		at := address.Address{Kind: f.service.Connections.KindOf(q.Transport).Name, Queue: q.Queue, Group: q.Group}
+		at := address.Address{Kind: f.deps.Connections.KindOf(q.Transport).Name, Queue: q.Queue, Group: q.Group}
 		if slices.ContainsFunc(removed, func(old addresses.Previous) bool { return old.Unreachable == nil && old.Address.SameQueue(at) }) {
 			continue
 		}
 		isRecent := q.OldestSeconds != nil && seconds(*q.OldestSeconds) < restartTime
-		mayRestart := isRecent && !isOfRenamedProcess(ctx, f.service, q)
+		mayRestart := isRecent && !isOfRenamedProcess(ctx, f.deps, q)
 		if mayRestart || isOfAnotherProject(f.config, q.Queue) || f.isPreviousAddress(ctx, q.Transport, q.Queue) {
 			continue
 		}
@@ -56,9 +55,9 @@ func unknownQueues(ctx context.Context, f *facts) (problems []Problem, _ error) 
 }
 
 // isOfRenamedProcess reports whether the group of a queue is that of a process which hosts of this store have run.
-func isOfRenamedProcess(ctx context.Context, service *wiring.Service, q observe.UnservedQueue) bool {
-	at := address.Address{Kind: service.Connections.KindOf(q.Transport).Name, Queue: q.Queue, Group: q.Group}
-	return q.Group != "" && service.Addresses.WasDefaultGroup(ctx, at)
+func isOfRenamedProcess(ctx context.Context, deps *Deps, q observe.UnservedQueue) bool {
+	at := address.Address{Kind: deps.Connections.KindOf(q.Transport).Name, Queue: q.Queue, Group: q.Group}
+	return q.Group != "" && deps.Addresses.WasDefaultGroup(ctx, at)
 }
 
 // isOfAnotherProject reports whether init has named a queue for another project, whose own status covers it.

@@ -22,7 +22,7 @@ func (f *facts) workflows() (*workflow.Workflows, error) {
 	if err := f.needState(); err != nil {
 		return nil, err
 	}
-	workflows, err := f.service.Workflows.Ready()
+	workflows, err := f.deps.Workflows.Ready()
 	if errors.Is(err, errors.ErrUnsupported) {
 		return nil, nil
 	}

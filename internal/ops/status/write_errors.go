@@ -13,9 +13,9 @@ import (
 
 func readReports(ctx context.Context, f *facts) (outcome.Reports, error) {
 	if f.stateStore().down != nil {
-		return f.service.Outcomes.ReadOwn(), errStateDown
+		return f.deps.Outcomes.ReadOwn(), errStateDown
 	}
-	return f.service.Outcomes.ReadAll(ctx)
+	return f.deps.Outcomes.ReadAll(ctx)
 }
 
 // evidence sums up several series of write errors. Its Series is the oldest one, with the count of all.
@@ -99,7 +99,7 @@ func failingPublishes(ctx context.Context, f *facts) (problems []Problem, _ erro
 			Page:    page("hosts"), Command: command("doctor", "--process="+e.Subject),
 			key: endpoint.Name + ":publish", explainedBy: brokerProblems(f.config, e.Subject),
 		}
-		if lock := tableLock(ctx, f.service.Connections, endpoint.Name); lock != nil {
+		if lock := tableLock(ctx, f.deps.Connections, endpoint.Name); lock != nil {
 			problem.Message += "; " + lock.Error()
 			problem.Remedy = tableLockRemedy
 		}

@@ -10,20 +10,30 @@ import (
 	"net/http"
 
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/wiring"
+	"github.com/goconsumer/consumer/internal/ops/status"
+	"github.com/goconsumer/consumer/internal/state"
 )
 
-// Feature returns the feature that serves the config's notify.url. A nil transport is http.DefaultTransport.
-func Feature(transport http.RoundTripper) wiring.Extra {
-	return func(s *wiring.Service) (host.Attachment, error) {
-		if s.Role() != host.RoleHost {
-			return host.Attachment{}, nil
-		}
-		return host.Attachment{Name: "notify", Run: func(ctx context.Context) error {
-			Run(ctx, s, transport)
-			return nil
-		}}, nil
+// Deps are the parts of a program that the notifications use.
+type Deps struct {
+	*host.Settings
+	Stores interface {
+		FleetStore() (store *state.Store, shared bool, err error)
+		State() (*state.Store, error)
 	}
+	Outcomes interface{ HasUnreportedWriteErrors() bool }
+	Status   *status.Deps
+}
+
+// Attachment makes a host serve the config's notify.url. A nil transport is http.DefaultTransport.
+func Attachment(deps *Deps, transport http.RoundTripper) host.Attachment {
+	if deps.Role() != host.RoleHost {
+		return host.Attachment{}
+	}
+	return host.Attachment{Name: "notify", Run: func(ctx context.Context) error {
+		Run(ctx, deps, transport)
+		return nil
+	}}
 }
 
 func newClient(transport http.RoundTripper) *http.Client {

@@ -9,7 +9,6 @@ import (
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/state"
-	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 const (
@@ -23,9 +22,9 @@ const (
 
 // ledger is the copy that one host has of a webhook's entries in the state store.
 type ledger struct {
-	service *wiring.Service
-	topic   state.Topic
-	lease   state.Claim
+	deps  *Deps
+	topic state.Topic
+	lease state.Claim
 	// fallback stands in for the store if fleet data is turned off.
 	fallback *state.Store
 
@@ -52,10 +51,10 @@ func entriesOf(settings *host.Settings, url string) state.Topic {
 	return state.Topic{Kind: "notify", Name: hex.EncodeToString(identity.Sum(nil)[:12])}
 }
 
-func newLedger(s *wiring.Service, url string) *ledger {
-	topic := entriesOf(s.Settings, url)
+func newLedger(deps *Deps, url string) *ledger {
+	topic := entriesOf(deps.Settings, url)
 	return &ledger{
-		service:      s,
+		deps:         deps,
 		topic:        topic,
 		silenceTopic: silencesOf(url),
 		lease:        state.Claim{Key: state.Key("notify", topic.Name, ""), Owner: state.NewOwner()},
@@ -66,7 +65,7 @@ func newLedger(s *wiring.Service, url string) *ledger {
 }
 
 func (l *ledger) store() *state.Store {
-	store, _, err := l.service.Stores.FleetStore()
+	store, _, err := l.deps.Stores.FleetStore()
 	if err != nil {
 		return l.fallback
 	}
@@ -75,8 +74,8 @@ func (l *ledger) store() *state.Store {
 
 // leaseStore also elects one sender if fleet data is turned off, because a lease is a plain key.
 func (l *ledger) leaseStore() *state.Store {
-	if l.service.StateConfig().State != nil {
-		shared, err := l.service.Stores.State()
+	if l.deps.StateConfig().State != nil {
+		shared, err := l.deps.Stores.State()
 		if err == nil {
 			return shared.Quiet()
 		}
@@ -95,7 +94,7 @@ func (l *ledger) takeLease(ctx context.Context) bool {
 	}
 	l.wasSender = isSender
 	// The owner of the lease cannot post what this host has failed to tell it.
-	return isSender || l.service.Outcomes.HasUnreportedWriteErrors()
+	return isSender || l.deps.Outcomes.HasUnreportedWriteErrors()
 }
 
 // load takes over the stored entries. A host that keeps the lease knows that nobody else has removed

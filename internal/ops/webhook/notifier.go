@@ -10,7 +10,6 @@ import (
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/status"
-	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 const (
@@ -28,31 +27,31 @@ const (
 
 // notifier serves one webhook. Only the goroutine of Run uses it.
 type notifier struct {
-	service *wiring.Service
-	ledger  *ledger
-	sender  sender
+	deps   *Deps
+	ledger *ledger
+	sender sender
 
 	// These start empty when a host takes the lease. listedSince has a time for each problem.
 	listedSince map[string]time.Time
 	hidden      hiddenProblems
 }
 
-func newNotifier(s *wiring.Service, p poster) *notifier {
-	n := &notifier{service: s, ledger: newLedger(s, p.url)}
+func newNotifier(deps *Deps, p poster) *notifier {
+	n := &notifier{deps: deps, ledger: newLedger(deps, p.url)}
 	n.sender = sender{poster: p, ledger: n.ledger, setAside: map[string]time.Time{}}
 	n.forget()
 	return n
 }
 
 // Run serves the config's notify.url until ctx ends, and follows reloads that change it. Feature calls it for a host.
-func Run(ctx context.Context, s *wiring.Service, transport http.RoundTripper) {
+func Run(ctx context.Context, deps *Deps, transport http.RoundTripper) {
 	client := newClient(transport)
 	var n *notifier
 	defer func() { n.close(ctx) }()
 	next := time.Now().Add(firstCheckAfter)
 	for wait.Sleep(ctx, time.Until(next)) {
 		next = time.Now().Add(checkInterval)
-		url := s.Config().NotifyURL
+		url := deps.Config().NotifyURL
 		if n != nil && n.sender.poster.url != url {
 			n.close(ctx)
 			n = nil
@@ -61,7 +60,7 @@ func Run(ctx context.Context, s *wiring.Service, transport http.RoundTripper) {
 			continue
 		}
 		if n == nil {
-			n = newNotifier(s, poster{client: client, url: url})
+			n = newNotifier(deps, poster{client: client, url: url})
 		}
 		n.round(ctx)
 	}
@@ -85,11 +84,11 @@ func (n *notifier) round(ctx context.Context) {
 		return
 	}
 	now := time.Now()
-	summary := status.Check(ctx, n.service, status.SharedSampler(n.service))
+	summary := status.Check(ctx, n.deps.Status, status.SharedSampler(n.deps.Status))
 	if ctx.Err() != nil {
 		return
 	}
-	if !n.service.Config().NotifyDetails {
+	if !n.deps.Config().NotifyDetails {
 		// This keeps the details out of the stored entries too.
 		for i, problem := range summary.Problems {
 			summary.Problems[i] = status.Brief(problem)
@@ -123,7 +122,7 @@ func isWanted(settings *host.Settings, severity string) bool {
 func (n *notifier) isWorthAPost(p status.Problem, now time.Time) bool {
 	_, wasHidden := n.hidden.lastAt[p.ID]
 	hasLasted := status.HasLasted(p) || now.Sub(n.listedSince[p.ID]) >= max(openAfter, status.Patience(p))
-	return hasLasted && !wasHidden && isWanted(n.service.Settings, p.Severity)
+	return hasLasted && !wasHidden && isWanted(n.deps.Settings, p.Severity)
 }
 
 // follow gives each open incident its current problems, and returns the others. A problem stays with the incident
@@ -171,7 +170,7 @@ func (n *notifier) open(problems []status.Problem, now time.Time) {
 		_, isEnding := n.ledger.entries[group[0].ID]
 		if i >= 0 && !isEnding && len(n.ledger.entries) < maxOpen {
 			e := newEntry(group, n.listedSince[group[i].ID], now)
-			e.OpenedAs = new(n.service.Config().NotifyFormat.Name)
+			e.OpenedAs = new(n.deps.Config().NotifyFormat.Name)
 			n.ledger.put(e)
 		}
 	}

@@ -54,7 +54,7 @@ func (s *sender) sendUntil(ctx context.Context, deadline time.Time) {
 	for _, e := range entries {
 		_, isSetAside := s.setAside[e.ID]
 		event := dueEvent(e)
-		isUnwanted := event == eventWorse && !isWanted(s.ledger.service.Settings, e.Severity)
+		isUnwanted := event == eventWorse && !isWanted(s.ledger.deps.Settings, e.Severity)
 		if isSetAside || isUnwanted || event == "" {
 			continue
 		}
@@ -69,11 +69,11 @@ func (s *sender) sendUntil(ctx context.Context, deadline time.Time) {
 		if s.pausedUntil.After(deadline) || !wait.Sleep(ctx, time.Until(s.pausedUntil)) {
 			return
 		}
-		if !s.ledger.service.Config().NotifyDetails && !e.IsBrief {
+		if !s.ledger.deps.Config().NotifyDetails && !e.IsBrief {
 			// The entry is from a release or a config that has posted details.
 			e.Problem = status.WithoutDetails(e.Problem)
 		}
-		err := s.poster.post(ctx, originOf(s.ledger.service.Settings).message(e, event))
+		err := s.poster.post(ctx, originOf(s.ledger.deps.Settings).message(e, event))
 		s.pausedUntil = time.Now().Add(postInterval)
 		if err == nil {
 			s.markSent(ctx, e, event)
@@ -131,7 +131,7 @@ func (s *sender) noteFailure(e entry, err error) (goesOn bool) {
 
 // report logs the start and the end of a webhook's failure, and makes it a problem meanwhile.
 func (s *sender) report(ctx context.Context, before error) {
-	log := s.ledger.service.Logger()
+	log := s.ledger.deps.Logger()
 	switch {
 	case s.failure == nil && before != nil:
 		log.Info("notify.recovered")

@@ -13,7 +13,6 @@ import (
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/ops/status"
 	"github.com/goconsumer/consumer/internal/state"
-	"github.com/goconsumer/consumer/internal/wiring"
 )
 
 // maxSilence keeps a silence from being forgotten for good.
@@ -66,15 +65,15 @@ func kindOf(problemID string) string {
 
 // Silence stops the posts about the incident that has a problem, and returns it. A length of 0 lifts its silence.
 // If no problem has the id, the silence is for a planned one, and the result has no Problems.
-func Silence(ctx context.Context, s *wiring.Service, problemID string, length time.Duration) (none status.Incident, _ error) {
-	url := s.Config().NotifyURL
+func Silence(ctx context.Context, deps *Deps, problemID string, length time.Duration) (none status.Incident, _ error) {
+	url := deps.Config().NotifyURL
 	if url == "" {
 		return none, errNoWebhook
 	}
 	if length != 0 && (length < time.Second || length > maxSilence) {
 		return none, host.Errorf(host.ErrInvalid, "a silence lasts from a second to 30 days, and 0 lifts it")
 	}
-	store, _, err := s.Stores.FleetStore()
+	store, _, err := deps.Stores.FleetStore()
 	if err != nil {
 		return none, err
 	}
@@ -82,13 +81,13 @@ func Silence(ctx context.Context, s *wiring.Service, problemID string, length ti
 	if err != nil {
 		return none, fmt.Errorf("a silence needs the state store: %w", err)
 	}
-	problems, err := findIncident(ctx, s, store, problemID)
+	problems, err := findIncident(ctx, deps, store, problemID)
 	if err != nil {
 		return none, err
 	}
 	next := silence{Length: length, IsPlanned: len(problems) == 0}
 	if next.IsPlanned {
-		planned, err := plannedProblem(s.Config(), problemID)
+		planned, err := plannedProblem(deps.Config(), problemID)
 		if err != nil {
 			return none, err
 		}
@@ -138,8 +137,8 @@ func plannedProblem(cfg *config.Config, id string) (status.Problem, error) {
 }
 
 // findIncident also takes the id of a post, whose first problem may be gone.
-func findIncident(ctx context.Context, s *wiring.Service, store *state.Store, id string) ([]status.Problem, error) {
-	stored, err := state.ReadReports[entry](ctx, store, entriesOf(s.Settings, s.Config().NotifyURL))
+func findIncident(ctx context.Context, deps *Deps, store *state.Store, id string) ([]status.Problem, error) {
+	stored, err := state.ReadReports[entry](ctx, store, entriesOf(deps.Settings, deps.Config().NotifyURL))
 	if err != nil {
 		return nil, err
 	}
@@ -149,7 +148,7 @@ func findIncident(ctx context.Context, s *wiring.Service, store *state.Store, id
 			wanted = report.Value
 		}
 	}
-	return wanted.currentProblems(status.Check(ctx, s, nil).Problems), nil
+	return wanted.currentProblems(status.Check(ctx, deps.Status, nil).Problems), nil
 }
 
 // currentProblems returns those of the incidents to which a member of the entry belongs.

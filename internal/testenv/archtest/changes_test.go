@@ -14,12 +14,12 @@ import (
 
 // featureCalls are all that the packages which change jobs may use of a feature. None tells it of a change.
 var featureCalls = []string{
-	"audit.From", "audit.Recorded", "fleet.Worker", "checkpoint.Feature",
+	"audit.From", "audit.Recorded", "fleet.Worker",
 	"Checkpoints.Stored", "Outbox.HasLater", "Fleet.ReadWorkers", "Inserts.ReviewJobs", "Inserts.ReviewAll", "Tracking.CheckWorkers",
 	"Inserts.ApplyCancellations", "Inserts.FirstOf",
 }
 
-// featureFields are those of wiring.Service for the features that keep something for a job.
+// featureFields are the fields of a Deps for the features that keep something for a job.
 var featureFields = strings.Fields("Breakers Checkpoints Concurrency Fleet History Idempotency Inserts Outbox Outcomes Reconciler Schedules Tracking Unique Waiting Workflows")
 
 // brokerActs change messages or dead letters, so they belong between the steps of the path.
@@ -52,7 +52,7 @@ func TestNoChangeGoesAroundThePath(t *testing.T) {
 			use := path.Base(imported) + "." + selector.Sel.Name
 			// The feature addresses keeps nothing for a job, and says where a move finds them. A change to records begins in track.
 			isFeature := strings.HasPrefix(imported, module+"/internal/feature/") && !slices.Contains([]string{"addresses", "track"}, path.Base(imported))
-			if field, ok := selector.X.(*ast.SelectorExpr); ok && slices.Contains(featureFields, field.Sel.Name) && strings.HasSuffix(types.ExprString(field.X), "service") {
+			if field, ok := selector.X.(*ast.SelectorExpr); ok && slices.Contains(featureFields, field.Sel.Name) && strings.HasSuffix(types.ExprString(field.X), "deps") {
 				use = field.Sel.Name + "." + selector.Sel.Name
 				isFeature = true
 			}

@@ -17,7 +17,7 @@ func Hosts(ctx context.Context, client *consumer.Client) (fleet.Overview, error)
 	if err != nil {
 		return fleet.Overview{}, err
 	}
-	return status.DescribeHosts(ctx, service)
+	return status.DescribeHosts(ctx, service.ForStatus())
 }
 
 // History returns the history that the dashboard draws.

@@ -58,7 +58,7 @@ func addBulk(a *API) {
 			if err != nil {
 				return report, err
 			}
-			jobs, err := manage.JobsOf(a.service)
+			jobs, err := manage.JobsOf(a.service.ForManage())
 			if err != nil {
 				return report, err
 			}
@@ -73,7 +73,7 @@ func addBulk(a *API) {
 			if _, err := configured(a.service.Settings, in.Name); err != nil {
 				return tracking.ActionReport{}, err
 			}
-			return manage.Empty(ctx, a.service, in.Name, in.Body.options(progress))
+			return manage.Empty(ctx, a.service.ForManage(), in.Name, in.Body.options(progress))
 		})
 }
 

@@ -56,7 +56,7 @@ func addConfig(a *API) {
 }
 
 func (a *API) info(ctx context.Context, _ *none) (info, error) {
-	jobs, err := manage.JobsOf(a.service)
+	jobs, err := manage.JobsOf(a.service.ForManage())
 	body := info{ReadOnly: a.opts.ReadOnly(), Tracking: err == nil, TrackingDown: err == nil && !jobs.Healthy()}
 	if body.TrackingDown {
 		body.TrackingOutage = status.StoppedWithTracking(a.service.Config())

@@ -123,7 +123,7 @@ func (c *confiner) confineSelection(ctx context.Context, s *jobSelection) error 
 	if err != nil {
 		return err
 	}
-	jobs, err := manage.JobsOf(c.service)
+	jobs, err := manage.JobsOf(c.service.ForManage())
 	if err != nil {
 		return err
 	}
@@ -198,7 +198,7 @@ func (c *confiner) processOfJob(ctx context.Context, r *http.Request, named stri
 		}
 		return process, err
 	}
-	jobs, err := manage.JobsOf(c.service)
+	jobs, err := manage.JobsOf(c.service.ForManage())
 	if err != nil {
 		return "", err
 	}

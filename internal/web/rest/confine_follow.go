@@ -66,7 +66,7 @@ func (c *confiner) checkJobRoute(r *http.Request) error {
 	if reachesAllJobs(grant, scope) || (isSecretID(id) && !grant.LimitsTypes()) {
 		return nil
 	}
-	jobs, err := manage.JobsOf(c.service)
+	jobs, err := manage.JobsOf(c.service.ForManage())
 	if err != nil {
 		return err
 	}

@@ -136,7 +136,7 @@ func (c *confiner) checkReplay(ctx context.Context, dead *manage.DeadLetters, fi
 // Publishing does not depend on the tracking store, so an id that cannot be looked up is accepted.
 func (c *confiner) claimIDs(ctx context.Context, batch ...publication) error {
 	grant := grantOf(ctx)
-	jobs, err := manage.JobsOf(c.service)
+	jobs, err := manage.JobsOf(c.service.ForManage())
 	if err != nil || reachesAllJobs(grant, access.Operate) {
 		return nil //nolint:nilerr // Without tracking, there is no record to replace.
 	}

@@ -164,7 +164,7 @@ func (h *deadLetterHandlers) openDead(ctx context.Context, name string, parse fu
 	if err != nil {
 		return nil, filter, err
 	}
-	dead, err := manage.OpenDeadLetters(ctx, h.service, name)
+	dead, err := manage.OpenDeadLetters(ctx, h.service.ForManage(), name)
 	if err == nil {
 		dead.Log = true
 	}

@@ -20,7 +20,7 @@ func (a *API) erase(ctx context.Context, in *eraseInput) (report host.ErasureRep
 	if err != nil {
 		return report, err
 	}
-	report, err = manage.Erase(ctx, a.service, where, in.Body.DryRun)
+	report, err = manage.Erase(ctx, a.service.ForManage(), where, in.Body.DryRun)
 	if err != nil {
 		// The status is not a 4xx, because the other places have been erased.
 		err = problem(http.StatusBadGateway, "incomplete after %d jobs, %d workflows, %d schedules and %d outbox rows: %s",

@@ -23,7 +23,7 @@ func addEvents(a *API) {
 }
 
 func (a *API) streamEvents(ctx context.Context, in *eventsInput, out *eventWriter) error {
-	jobs, err := manage.JobsOf(a.service)
+	jobs, err := manage.JobsOf(a.service.ForManage())
 	if err != nil {
 		return err
 	}

@@ -41,7 +41,7 @@ func (a *API) listFailures(ctx context.Context, in *failuresInput) (report cause
 		}
 		query.Processes = []string{in.Process}
 	}
-	return causes.Failures(ctx, a.service, query, func(ctx context.Context) (func(), error) {
+	return causes.Failures(ctx, a.service.ForCauses(), query, func(ctx context.Context) (func(), error) {
 		return a.deadLists.release, a.deadLists.acquire(ctx)
 	})
 }

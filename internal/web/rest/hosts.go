@@ -19,7 +19,7 @@ type concurrencyInput struct {
 func addHosts(a *API) {
 	handle(a, operation("GET /hosts", "list-hosts", "List hosts, warnings and overrides"),
 		func(ctx context.Context, _ *none) (fleet.Overview, error) {
-			return status.DescribeHosts(ctx, a.service)
+			return status.DescribeHosts(ctx, a.service.ForStatus())
 		})
 
 	const process = "/fleet/processes/{name}"

@@ -151,7 +151,7 @@ func addJobs(a *API) {
 // readJobs registers an operation that needs tracking and answers with JSON.
 func readJobs[In, Out any](a *API, op huma.Operation, fn func(context.Context, *manage.Jobs, *In) (Out, error)) {
 	handle(a, op, func(ctx context.Context, in *In) (out Out, err error) {
-		jobs, err := manage.JobsOf(a.service)
+		jobs, err := manage.JobsOf(a.service.ForManage())
 		if err != nil {
 			return out, err
 		}
@@ -162,7 +162,7 @@ func readJobs[In, Out any](a *API, op huma.Operation, fn func(context.Context, *
 // streamJobs registers a listing that needs tracking.
 func streamJobs[Reply, In any](a *API, op huma.Operation, fn func(context.Context, *manage.Jobs, *In, *listWriter) error) {
 	handleList[Reply](a, op, a.jobLists, func(ctx context.Context, in *In, out *listWriter) error {
-		jobs, err := manage.JobsOf(a.service)
+		jobs, err := manage.JobsOf(a.service.ForManage())
 		if err != nil {
 			return err
 		}
@@ -173,7 +173,7 @@ func streamJobs[Reply, In any](a *API, op huma.Operation, fn func(context.Contex
 // changeJob registers an operation that needs tracking and answers 204.
 func changeJob[In any](a *API, op huma.Operation, fn func(context.Context, *manage.Jobs, *In) error) {
 	handleChange(a, op, func(ctx context.Context, in *In) error {
-		jobs, err := manage.JobsOf(a.service)
+		jobs, err := manage.JobsOf(a.service.ForManage())
 		if err != nil {
 			return err
 		}

@@ -34,7 +34,7 @@ func addKue(a *API) {
 		"POST /kue/inactive/{id}":            withJob(kueRetry),
 	} {
 		a.kueRoute(pattern, http.StatusOK, func(r *http.Request) (any, error) {
-			jobs, err := manage.JobsOf(a.service)
+			jobs, err := manage.JobsOf(a.service.ForManage())
 			if err != nil {
 				return nil, err
 			}

@@ -80,7 +80,7 @@ func (pub *publisher) kueCreate(r *http.Request) (any, error) {
 func (pub *publisher) kueIDs(ctx context.Context, batch []publication) []kueCreated {
 	ctx, cancel := context.WithTimeout(ctx, kueIDTimeout)
 	defer cancel()
-	jobs, disabled := manage.JobsOf(pub.service)
+	jobs, disabled := manage.JobsOf(pub.service.ForManage())
 	created := make([]kueCreated, len(batch))
 	for i, p := range batch {
 		created[i] = kueCreated{kueMessage{"job created"}, p.Job.ID, p.Job.ID, p.attemptLimit}

@@ -44,17 +44,17 @@ func addLimits(a *API) {
 }
 
 func (a *API) listLimits(ctx context.Context, in *limitsInput) (limitList, error) {
-	all, err := limits.List(ctx, a.service, limits.Query{Process: in.Process, Key: in.Key, Idle: in.Limit})
+	all, err := limits.List(ctx, a.service.ForLimits(), limits.Query{Process: in.Process, Key: in.Key, Idle: in.Limit})
 	return limitList{all}, err
 }
 
 func (a *API) setKeyLimit(ctx context.Context, in *keyLimitInput) error {
 	audit.From(ctx).Describe("key", in.Key)
 	per := time.Duration(math.Round(in.Body.PerSeconds * float64(time.Second)))
-	return limits.Set(ctx, a.service, in.Name, in.Key, keylimit.Value{Concurrency: in.Body.Concurrency, Rate: in.Body.Rate, Per: per})
+	return limits.Set(ctx, a.service.ForLimits(), in.Name, in.Key, keylimit.Value{Concurrency: in.Body.Concurrency, Rate: in.Body.Rate, Per: per})
 }
 
 func (a *API) resetKeyLimit(ctx context.Context, in *KeyQuery) error {
 	audit.From(ctx).Describe("key", in.Key)
-	return limits.Reset(ctx, a.service, in.Name, in.Key)
+	return limits.Reset(ctx, a.service.ForLimits(), in.Name, in.Key)
 }

@@ -44,7 +44,7 @@ func (a *API) setResult(ctx context.Context, in *jobInput[resultReport]) error {
 			return err
 		}
 	}
-	jobs, err := manage.JobsOf(a.service)
+	jobs, err := manage.JobsOf(a.service.ForManage())
 	if err == nil {
 		err = scoped(jobs, in).Actions.SetResult(ctx, in.ID, in.Body.Result)
 	}

@@ -90,7 +90,7 @@ func (m *monitor) sample(ctx context.Context) stats {
 		return !p.Enabled && states[p.Name] == ""
 	})
 	if hosted := len(states) > 0; age > maxRateSpan || hosted != s.hosted || !slices.Equal(shown, s.observed) {
-		s.observer = observe.NewObserver(m.service, m.service.Queues.Samples(), shown)
+		s.observer = observe.NewObserver(m.service.ForObserve(), m.service.Queues.Samples(), shown)
 		s.observed = shown
 		s.hosted = hosted
 	}

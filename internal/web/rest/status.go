@@ -36,7 +36,7 @@ func addStatus(a *API) {
 }
 
 func (m *monitor) silence(ctx context.Context, in *silenceInput) (status.Incident, error) {
-	incident, err := webhook.Silence(ctx, m.service, in.Body.ID, time.Duration(in.Body.ForMs)*time.Millisecond)
+	incident, err := webhook.Silence(ctx, m.service.ForWebhook(), in.Body.ID, time.Duration(in.Body.ForMs)*time.Millisecond)
 	cache := &m.sampler.status
 	cache.mu.Lock()
 	defer cache.mu.Unlock()
@@ -67,7 +67,7 @@ func (m *monitor) status(ctx context.Context, _ *none) (status.Summary, error) {
 	if cache.isStale || time.Since(cache.last.At) >= statusInterval {
 		// A client that leaves must not spoil the result for the others.
 		ctx = context.WithoutCancel(ctx)
-		cache.replace(webhook.Annotate(ctx, m.service.Stores, status.Check(ctx, m.service, m.sampledStats)))
+		cache.replace(webhook.Annotate(ctx, m.service.Stores, status.Check(ctx, m.service.ForStatus(), m.sampledStats)))
 	}
 	return cache.last, nil
 }

@@ -136,7 +136,7 @@ func (h *workflowHandlers) deleteWorkflow(ctx context.Context, w *workflow.Workf
 	if err != nil {
 		return status, err
 	}
-	_, err = manage.EraseWith(ctx, h.service, "", false, func(e *host.Erasure) error { return w.EraseOne(ctx, e, in.ID) })
+	_, err = manage.EraseWith(ctx, h.service.ForManage(), "", false, func(e *host.Erasure) error { return w.EraseOne(ctx, e, in.ID) })
 	return status, err
 }
 

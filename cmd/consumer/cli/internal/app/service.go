@@ -12,7 +12,6 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/databases"
 	"github.com/goconsumer/consumer/internal/feature/metrics"
 	"github.com/goconsumer/consumer/internal/host"
-	"github.com/goconsumer/consumer/internal/ops/webhook"
 	"github.com/goconsumer/consumer/internal/wiring"
 )
 
@@ -111,7 +110,7 @@ func (p *Program) ServiceOptions(role host.Role) wiring.Options {
 		Role: role, Transports: p.Transports(), Formats: p.Formats(), Registry: p.Opts.Registry, Logger: p.Logger,
 		Databases: databases.Options{Drivers: p.Opts.Databases},
 		Outer:     []wiring.Extra{p.Opts.tracing},
-		Inner:     []wiring.Extra{p.logBuffer.reportDroppedLines, webhook.Feature(nil), wiring.OnRoles(metrics.Feature)},
+		Inner:     []wiring.Extra{p.logBuffer.reportDroppedLines, wiring.Notifications(nil), wiring.OnRoles(metrics.Feature)},
 	}
 	if p.handlers != nil {
 		options.Hooks = &p.handlers.Hooks

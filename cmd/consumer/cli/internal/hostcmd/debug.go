@@ -134,7 +134,7 @@ func debugJob(cmd *cobra.Command, service *wiring.Service, process *config.Proce
 
 // readDeadLetter returns the job that a replay would run.
 func readDeadLetter(ctx context.Context, service *wiring.Service, process *config.Process, id string) (*core.Job, error) {
-	letters, err := manage.OpenDeadLetters(ctx, service, process.Name)
+	letters, err := manage.OpenDeadLetters(ctx, service.ForManage(), process.Name)
 	if err != nil {
 		return nil, app.BrokerError(err)
 	}

@@ -38,7 +38,7 @@ func serveAdmin(ctx context.Context, p *app.Program, flags config.Admin) error {
 		return err
 	}
 	defer server.close()
-	defer wait.Start(ctx, func(ctx context.Context) { webhook.Run(ctx, service, nil) })()
+	defer wait.Start(ctx, func(ctx context.Context) { webhook.Run(ctx, service.ForWebhook(), nil) })()
 	for {
 		select {
 		case <-ctx.Done():

@@ -53,7 +53,7 @@ func openDLQChange(p *app.Program, cmd *cobra.Command, flags *dlqChangeFlags, fi
 	if err != nil {
 		return nil, err
 	}
-	letters, err := manage.OpenDeadLetters(cmd.Context(), service, process.Name)
+	letters, err := manage.OpenDeadLetters(cmd.Context(), service.ForManage(), process.Name)
 	if err != nil {
 		return nil, app.BrokerError(err)
 	}

@@ -58,7 +58,7 @@ The dead letter is removed only after the broker has confirmed the job.`,
 		}
 		edit.Payload = []byte(payload)
 		edit.To = target.Name
-		letters, err := manage.OpenDeadLetters(cmd.Context(), service, process.Name)
+		letters, err := manage.OpenDeadLetters(cmd.Context(), service.ForManage(), process.Name)
 		if err == nil {
 			err = letters.ReplayEdited(cmd.Context(), edit)
 		}

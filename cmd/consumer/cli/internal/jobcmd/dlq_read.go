@@ -37,7 +37,7 @@ func openDLQReader(p *app.Program, cmd *cobra.Command, flags *dlqFilter) (*dlqRe
 	r := &dlqReader{filter: filter, several: len(picked) > 1}
 	var keepsNone error
 	for _, process := range picked {
-		letters, err := manage.OpenDeadLetters(cmd.Context(), service, process.Name)
+		letters, err := manage.OpenDeadLetters(cmd.Context(), service.ForManage(), process.Name)
 		switch {
 		case err == nil:
 			r.stores = append(r.stores, letters)

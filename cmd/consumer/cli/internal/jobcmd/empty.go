@@ -29,7 +29,7 @@ The command shows the count and asks for confirmation. On Kafka, stop the worker
 		return app.BrokerError(runAction(p, cmd, flags, bulkAction{
 			label: "Delete", done: "deleted", scope: " of " + process.Name, countsAtBroker: true,
 			run: func(options tracking.ActionOptions) (tracking.ActionReport, error) {
-				return manage.Empty(cmd.Context(), service, process.Name, options)
+				return manage.Empty(cmd.Context(), service.ForManage(), process.Name, options)
 			},
 		}))
 	}

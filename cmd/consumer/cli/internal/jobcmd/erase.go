@@ -39,13 +39,13 @@ If it fails or is interrupted, run it again.`,
 			return err
 		}
 		if !dryRun && !yes {
-			expected, incomplete := manage.Erase(cmd.Context(), service, where, true)
+			expected, incomplete := manage.Erase(cmd.Context(), service.ForManage(), where, true)
 			err = p.Process.Confirm(cmd, false, "Erase "+app.AtLeast(incomplete != nil)+describeErasure(expected))
 		}
 		if err != nil {
 			return err
 		}
-		report, err := manage.Erase(cmd.Context(), service, where, dryRun)
+		report, err := manage.Erase(cmd.Context(), service.ForManage(), where, dryRun)
 		printErr := app.Render(cmd, *output, report, func(w io.Writer, r host.ErasureReport) { printErasure(w, r, dryRun) })
 		if err != nil {
 			return app.BrokerError(fmt.Errorf("erase is incomplete: %w", err))

@@ -54,14 +54,14 @@ The jobs and dlq commands select a group with --cause=ID.`,
 		for _, process := range picked {
 			query.Processes = append(query.Processes, process.Name)
 		}
-		report, err := causes.Failures(cmd.Context(), service, query, nil)
+		report, err := causes.Failures(cmd.Context(), service.ForCauses(), query, nil)
 		if err == nil {
 			err = app.Render(cmd, *output, report, printFailures)
 		}
 		if err != nil {
 			return err
 		}
-		if _, off := manage.JobsOf(service); off != nil && *output == app.OutputTable {
+		if _, off := manage.JobsOf(service.ForManage()); off != nil && *output == app.OutputTable {
 			fmt.Fprintf(cmd.ErrOrStderr(), "%s: only dead letters are counted: %s\n", p.Opts.Name, off)
 		}
 		return reportFailureGaps(p, cmd.ErrOrStderr(), report)

@@ -32,7 +32,7 @@ func withJobs(ctx context.Context, p *app.Program, fn func(*wiring.Service, *man
 	if err != nil {
 		return err
 	}
-	jobs, err := manage.JobsOf(service)
+	jobs, err := manage.JobsOf(service.ForManage())
 	if err == nil {
 		err = jobs.CheckVersion(ctx)
 	}

@@ -116,9 +116,9 @@ func (f moveFlags) check() error {
 func (f moveFlags) run(ctx context.Context, service *wiring.Service, options move.Options) (move.Report, error) {
 	options.AcceptRepeats = f.yes
 	if f.process != "" {
-		return move.FromPrevious(ctx, service, f.process, options)
+		return move.FromPrevious(ctx, service.ForMove(), f.process, options)
 	}
-	return move.Run(ctx, service, f.from, f.to, options)
+	return move.Run(ctx, service.ForMove(), f.from, f.to, options)
 }
 
 func (f moveFlags) print(w io.Writer, r move.Report) {

@@ -19,7 +19,7 @@ type abandonReport struct {
 }
 
 func abandonAddresses(p *app.Program, cmd *cobra.Command, service *wiring.Service, flags moveFlags, output app.OutputFlag) error {
-	given, err := move.Abandon(cmd.Context(), service, flags.process, true)
+	given, err := move.Abandon(cmd.Context(), service.ForMove(), flags.process, true)
 	if err != nil {
 		return err
 	}
@@ -38,7 +38,7 @@ func abandonAddresses(p *app.Program, cmd *cobra.Command, service *wiring.Servic
 			return err
 		}
 		p.Audit.Change().Start()
-		given, err = move.Abandon(cmd.Context(), service, flags.process, false)
+		given, err = move.Abandon(cmd.Context(), service.ForMove(), flags.process, false)
 		if err != nil {
 			return err
 		}

@@ -28,7 +28,7 @@ func newResultWaiter(service *wiring.Service, process string, flags PublishFlags
 	if !flags.wait && flags.waitTimeout == 0 {
 		return nil, nil
 	}
-	jobs, err := manage.JobsOf(service)
+	jobs, err := manage.JobsOf(service.ForManage())
 	if err != nil {
 		return nil, &app.ExitError{Code: app.ExitConfig, Err: fmt.Errorf("--wait: %w", err)}
 	}

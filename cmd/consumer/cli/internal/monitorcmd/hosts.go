@@ -73,7 +73,7 @@ func printForgotten(w io.Writer, hosts []fleet.HostStatus) {
 
 // describeFleet asks the host at the admin address if the store is in its memory.
 func describeFleet(ctx context.Context, p *app.Program, service *wiring.Service) (fleet.Overview, error) {
-	overview, err := status.DescribeHosts(ctx, service)
+	overview, err := status.DescribeHosts(ctx, service.ForStatus())
 	cfg := service.Config()
 	inHost := errors.Is(err, errors.ErrUnsupported) || errors.Is(err, host.ErrEmbedded)
 	isFleetOff := cfg.State != nil && cfg.State.NoFleet

@@ -49,7 +49,7 @@ func limitsCommand(p *app.Program) *cobra.Command {
 		}
 	}
 	return app.Report(p, cmd, printAll, func(ctx context.Context, service *wiring.Service) ([]limits.Usage, error) {
-		all, err := limits.List(ctx, service, query)
+		all, err := limits.List(ctx, service.ForLimits(), query)
 		return all, app.BrokerError(err)
 	})
 }

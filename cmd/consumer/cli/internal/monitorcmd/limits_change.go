@@ -25,7 +25,7 @@ func setLimitCommand(p *app.Program) *cobra.Command {
 	cmd.Flags().IntVar(&given.Concurrency, "concurrency", 0, "jobs of the key that may run at once")
 	cmd.Flags().IntVar(&given.Rate, "rate", 0, "jobs of the key that may start in each period")
 	app.DurationVar(cmd.Flags(), &given.Per, "per", 0, "period of --rate (default: that of the process)")
-	return changeLimitCommand(p, cmd, func(ctx context.Context, service *wiring.Service, process, key string) error {
+	return changeLimitCommand(p, cmd, func(ctx context.Context, deps *limits.Deps, process, key string) error {
 		hasConcurrency, hasRate := cmd.Flags().Changed("concurrency"), cmd.Flags().Changed("rate")
 		switch {
 		case !hasRate && given.Per != 0:
@@ -35,7 +35,7 @@ func setLimitCommand(p *app.Program) *cobra.Command {
 		case (hasConcurrency && given.Concurrency < 1) || (hasRate && given.Rate < 1):
 			return app.UsageErrorf("a limit must be at least 1; to stop the jobs of a key, open its circuit breaker")
 		}
-		return limits.Amend(ctx, service, process, key, given)
+		return limits.Amend(ctx, deps, process, key, given)
 	})
 }
 
@@ -48,7 +48,7 @@ func resetLimitCommand(p *app.Program) *cobra.Command {
 }
 
 // changeLimitCommand prints the limits that apply to the key after the change.
-func changeLimitCommand(p *app.Program, cmd *cobra.Command, change func(ctx context.Context, s *wiring.Service, process, key string) error) *cobra.Command {
+func changeLimitCommand(p *app.Program, cmd *cobra.Command, change func(ctx context.Context, deps *limits.Deps, process, key string) error) *cobra.Command {
 	var query limits.Query
 	cmd.Args = app.NoArgs
 	app.AddProcessFlag(cmd, &query.Process, "")
@@ -63,11 +63,11 @@ func changeLimitCommand(p *app.Program, cmd *cobra.Command, change func(ctx cont
 		if query.Process == "" {
 			return nil, app.UnnamedProcessError(service.Config())
 		}
-		err := change(ctx, service, query.Process, query.Key)
+		err := change(ctx, service.ForLimits(), query.Process, query.Key)
 		if err != nil {
 			return nil, app.BrokerError(err)
 		}
-		all, err := limits.List(ctx, service, query)
+		all, err := limits.List(ctx, service.ForLimits(), query)
 		if errors.Is(err, errors.ErrUnsupported) { // A key is also reset after its process has lost its limits.
 			return []limits.Usage{}, nil
 		}

@@ -71,7 +71,7 @@ func notifySilenceCommand(p *app.Program) *cobra.Command {
 func silence(ctx context.Context, p *app.Program, service *wiring.Service, id string, length time.Duration) (incident status.Incident, _ error) {
 	cfg := service.Config()
 	if _, _, err := service.Stores.FleetStore(); err == nil || cfg.Admin == nil {
-		return webhook.Silence(ctx, service, id, length)
+		return webhook.Silence(ctx, service.ForWebhook(), id, length)
 	}
 	request, err := json.Marshal(map[string]any{"id": id, "for_ms": length.Milliseconds()})
 	if err != nil {

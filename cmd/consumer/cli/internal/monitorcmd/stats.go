@@ -50,9 +50,9 @@ Below the table are the Redis and PostgreSQL queues that have jobs but no proces
 			return err
 		}
 		if watch {
-			return watchStats(p, cmd, observe.NewObserver(service, service.Queues.Samples(), picked), *output, interval)
+			return watchStats(p, cmd, observe.NewObserver(service.ForObserve(), service.Queues.Samples(), picked), *output, interval)
 		}
-		all := observe.NewObserver(service, service.Queues.FreshSamples(), picked).SampleWithRate(cmd.Context())
+		all := observe.NewObserver(service.ForObserve(), service.Queues.FreshSamples(), picked).SampleWithRate(cmd.Context())
 		printAll := func(w io.Writer, all []observe.ProcessStats) {
 			printStats(w, all)
 			for _, line := range waitingLines(all) {
@@ -77,7 +77,7 @@ func reportUnservedQueues(p *app.Program, cmd *cobra.Command, service *wiring.Se
 	ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 	defer cancel()
 	for _, process := range observe.OnePerTransport(service.Config().Processes) {
-		found, _, _ := observe.SearchTransport(ctx, service, process, patience)
+		found, _, _ := observe.SearchTransport(ctx, service.ForObserve(), process, patience)
 		for _, queue := range found {
 			cmd.PrintErrf("%s: %s\n", p.Opts.Name, queue)
 		}

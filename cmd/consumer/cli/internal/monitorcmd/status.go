@@ -105,13 +105,13 @@ func uncheckedByURL(p *app.Program, names []string) (unchecked []status.Unchecke
 func checkStatus(ctx context.Context, p *app.Program, service *wiring.Service, names []string) status.Summary {
 	cfg := service.Config()
 	if _, _, err := service.Stores.FleetStore(); err == nil || cfg.Admin == nil {
-		return webhook.Annotate(ctx, service.Stores, status.CheckProcesses(ctx, service, names))
+		return webhook.Annotate(ctx, service.Stores, status.CheckProcesses(ctx, service.ForStatus(), names))
 	}
 	own := make(chan status.Summary, 1)
 	ctx, cancel := context.WithTimeout(ctx, hostStatusTimeout)
 	defer cancel()
 	// The local check starts at once, so that a host that hangs does not double the time.
-	go func() { own <- status.CheckProcesses(ctx, service, names) }()
+	go func() { own <- status.CheckProcesses(ctx, service.ForStatus(), names) }()
 	var summary status.Summary
 	err := p.AskHost(ctx, cfg, http.MethodGet, "/status", &summary)
 	if err == nil {

@@ -35,7 +35,7 @@ is an unreachable broker. Warnings exit with 0.`,
 		if err != nil {
 			return err
 		}
-		findings, err := doctor.Run(cmd.Context(), service, picked, topics)
+		findings, err := doctor.Run(cmd.Context(), service.ForDoctor(), picked, topics)
 		if err != nil {
 			return err
 		}

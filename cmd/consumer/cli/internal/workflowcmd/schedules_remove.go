@@ -69,7 +69,7 @@ func removeSchedules(p *app.Program, cmd *cobra.Command, where string, yes bool)
 	if err != nil {
 		return 0, err
 	}
-	report, err := manage.EraseWith(cmd.Context(), service, where, false, func(e *host.Erasure) error {
+	report, err := manage.EraseWith(cmd.Context(), service.ForManage(), where, false, func(e *host.Erasure) error {
 		return service.Schedules.Erase(cmd.Context(), e)
 	})
 	return report.Schedules, app.BrokerError(err)

@@ -52,7 +52,7 @@ func workflowsRemoveCommand(p *app.Program) *cobra.Command {
 		return withServiceAndWorkflows(p, func(service *wiring.Service, workflows *workflow.Workflows) (err error) {
 			where, _ := flags.filter.Where() // The flags have been checked.
 			matching := 0
-			erased, err := manage.EraseWith(cmd.Context(), service, where, false, func(e *host.Erasure) (err error) {
+			erased, err := manage.EraseWith(cmd.Context(), service.ForManage(), where, false, func(e *host.Erasure) (err error) {
 				var refusals []error
 				switch {
 				case len(ids) > 0:
