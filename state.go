@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops/storeserver"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/duplicate"
@@ -107,7 +108,7 @@ func IdempotencyKey(key string) PublishOption {
 
 // configureState selects the state store and, for a worker, checks the features that use it.
 func (o *opener) configureState(cfg *config.Config, options *host.Options) error {
-	if !o.noStores && host.HostsStores(options.Drivers[driverTransport]) {
+	if !o.noStores && storeserver.Of(options.Drivers[driverTransport]) != nil {
 		cfg.State = &config.State{Transport: driverTransport, Prefix: config.DefaultStatePrefix}
 	}
 	if o.state != nil {
@@ -135,11 +136,11 @@ func useState(state *stateSettings, cfg *config.Config, options *host.Options) e
 		return nil
 	}
 	cfg.State = &config.State{Transport: stateTransport, Prefix: cmp.Or(state.prefix, config.DefaultStatePrefix)}
-	if !host.HostsStores(state.driver) {
+	server := storeserver.Of(state.driver)
+	if server == nil {
 		return core.Setupf("WithState needs a Redis or PostgreSQL driver, not %T", state.driver)
 	}
-	_, hasTables := state.driver.(host.SQLDriver)
-	if hasTables && cfg.State.Prefix != config.DefaultStatePrefix {
+	if !server.UsesPrefix() && cfg.State.Prefix != config.DefaultStatePrefix {
 		return core.Setupf("WithState: a prefix applies only to Redis: on PostgreSQL, give each application a schema of its own")
 	}
 	if options.Drivers == nil {

@@ -2,6 +2,7 @@ package consumer
 
 import (
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/brokerops/storeserver"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/testdriver"
@@ -53,10 +54,10 @@ func (o *opener) configureTracking(cfg *config.Config, options host.Options) err
 		return nil
 	}
 	server := driverTransport
-	if !host.HostsStores(driver) {
+	if storeserver.Of(driver) == nil {
 		server = stateTransport
 	}
-	if hasDriver && !o.noStores && cfg.Tracking == nil && host.HostsStores(options.Drivers[server]) {
+	if hasDriver && !o.noStores && cfg.Tracking == nil && storeserver.Of(options.Drivers[server]) != nil {
 		cfg.Tracking = &config.Tracking{Transport: server, Prefix: config.DefaultTrackingPrefix}
 	}
 	switch {

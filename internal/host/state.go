@@ -10,8 +10,8 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/writeerr"
+	"github.com/goconsumer/consumer/internal/brokerops/storeserver"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/state/writer"
 )
@@ -148,15 +148,15 @@ func (s *Stores) openStateBackend() (state.Backend, error) {
 	case cfg.State.Transport == "":
 		return state.NewMemoryBackend(), nil
 	}
-	server, err := s.StoreDriver(cfg, cfg.State.Transport)
+	server, err := s.server(cfg, cfg.State.Transport)
 	if err != nil {
 		return nil, err
 	}
-	// Two URLs can name one server, so any queue on Redis counts.
+	// Two URLs can name one server, so any queue on such a broker counts.
 	mayHoldQueue := slices.ContainsFunc(cfg.Processes, func(p *config.Process) bool {
-		return HostsStoresInMemory(s.connections.given[p.Transport]) || p.Traits.HostsStores
+		return storeserver.FamilyOf(s.connections.given[p.Transport]) == server.Family() || p.Traits.HostsStores
 	})
-	return server.(StoreSupplier).StateBackend(cfg.State.Prefix, mayHoldQueue), nil
+	return server.State(cfg.State.Prefix, mayHoldQueue), nil
 }
 
 // WithState builds an extension on the state store. If a reload has added a store that cannot be
@@ -169,7 +169,7 @@ func (s *Stores) WithState(build func(*state.Store) core.Extension) core.Extensi
 	return build(store)
 }
 
-// verifyState checks the tables and grants of a store on PostgreSQL, or the ACL of one on Redis.
+// verifyState checks that the server is prepared for the store, and permits its commands.
 func (s *Stores) verifyState(ctx context.Context) error {
 	cfg := s.StateConfig()
 	if cfg.State == nil {
@@ -179,9 +179,12 @@ func (s *Stores) verifyState(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if db := s.StoreDB(cfg, cfg.State.Transport); db != nil {
-		err = pgsql.Verify(ctx, db, pgsql.State)
-	} else {
+	if cfg.State.Transport != "" {
+		if server, _ := s.server(cfg, cfg.State.Transport); server != nil { // State has reported an error.
+			err = server.Verify(ctx, "state")
+		}
+	}
+	if err == nil {
 		err = store.CheckACL(ctx)
 	}
 	if err != nil {

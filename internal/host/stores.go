@@ -3,14 +3,10 @@ package host
 import (
 	"context"
 	"errors"
-	"strings"
 
 	"github.com/goconsumer/consumer/core"
-	"github.com/goconsumer/consumer/internal/base/secret"
+	"github.com/goconsumer/consumer/internal/brokerops/storeserver"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/pgsql"
-	"github.com/goconsumer/consumer/internal/shared/setuperr"
-	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/tracking"
 	"github.com/goconsumer/consumer/transport"
 )
@@ -22,29 +18,7 @@ func sameEndpoint(a, b *config.Config, name string) bool {
 	return before == after
 }
 
-// StoreSupplier is a driver whose server can hold the stores. Its methods do not contact the server. A server with
-// tables ignores the prefixes.
-type StoreSupplier interface {
-	// StateBackend is closed by its caller. mayHoldQueue means that the server may also have a queue, so the store
-	// must go on working while it is full.
-	StateBackend(prefix string, mayHoldQueue bool) state.Backend
-	// RecordStore returns a store, and the function that frees it.
-	RecordStore(prefix string) (store tracking.Store, release func() error)
-}
-
-// HostsStores reports whether a driver is a StoreSupplier.
-func HostsStores(driver core.Driver) bool {
-	_, suppliesStores := driver.(StoreSupplier)
-	return suppliesStores
-}
-
-// HostsStoresInMemory is HostsStores for a server without tables.
-func HostsStoresInMemory(driver core.Driver) bool {
-	_, hasTables := driver.(SQLDriver)
-	return HostsStores(driver) && !hasTables
-}
-
-// StoreDriver returns the StoreSupplier of a transport of cfg, without waiting for the
+// StoreDriver returns the driver of a transport of cfg that can hold stores, without waiting for the
 // server. A reload does not close it.
 func (s *Stores) StoreDriver(cfg *config.Config, name string) (core.Driver, error) {
 	endpoint, _ := FindEndpoint(cfg, name)
@@ -53,19 +27,24 @@ func (s *Stores) StoreDriver(cfg *config.Config, name string) (core.Driver, erro
 	if err != nil {
 		return nil, err
 	}
-	if !HostsStores(driver) {
+	if storeserver.Of(driver) == nil {
 		return nil, core.Setupf("transport %s is not a Redis or PostgreSQL transport", name)
 	}
 	return driver, nil
 }
 
+func (s *Stores) server(cfg *config.Config, name string) (storeserver.Server, error) {
+	driver, err := s.StoreDriver(cfg, name)
+	return storeserver.Of(driver), err
+}
+
 // RecordStore returns the tracking store on a transport of StartupConfig, and the function that frees it.
 func (s *Stores) RecordStore(transport, prefix string) (store tracking.Store, release func() error, err error) {
-	server, err := s.StoreDriver(s.StartupConfig(), transport)
+	server, err := s.server(s.StartupConfig(), transport)
 	if err != nil {
 		return nil, nil, err
 	}
-	store, release = server.(StoreSupplier).RecordStore(prefix)
+	store, release = server.Records(prefix)
 	return store, release, nil
 }
 
@@ -81,48 +60,33 @@ type StoreCheck struct {
 
 // DiagnoseStore checks a store's connection and permissions, and the settings of its server.
 func (s *Stores) DiagnoseStore(ctx context.Context, c *Checkup, store StoreCheck) {
-	server, err := core.Driver(nil), ErrEmbedded
+	server, err := storeserver.Server(nil), ErrEmbedded
 	if store.Transport != "" {
-		server, err = s.StoreDriver(store.Config, store.Transport)
+		server, err = s.server(store.Config, store.Transport)
 	}
-	database, hasTables := server.(SQLDriver)
-	if hasTables {
-		err = pgsql.Verify(ctx, database.StoreDB(), pgsql.Part(store.Name))
+	if err == nil {
+		err = server.Verify(ctx, store.Name)
 	}
 	if err == nil {
 		err = store.Check(ctx)
 	}
-	refused := state.IsRedisReply(err) || (secret.IsDenied(err) && !hasTables)
 	switch {
+	case err == nil:
+		c.Add(store.Name, transport.SeverityOK, "the "+store.Name+" store answers and permits its commands", "", "")
 	case errors.Is(err, ErrEmbedded):
 		c.Add(store.Name, transport.SeverityInfo, "the "+store.Name+" store is in the host's memory",
 			"a restart forgets it, and other hosts do not share it", "for several hosts, set "+store.Name+".transport to a Redis or PostgreSQL transport")
 		return
-	case refused && strings.Contains(err.Error(), "OOM "):
-		c.Add(store.Name, transport.SeverityError, err.Error(), store.Outage, "raise maxmemory")
-	case refused:
-		c.Add(store.Name, transport.SeverityError, err.Error(), store.Outage, "connect to the primary, with the ACL listed in docs/reference/redis.md")
-	case hasTables && (setuperr.Is(err) || pgsql.Code(err) != ""):
-		c.Add(store.Name, transport.SeverityError, err.Error(), store.Outage, "prepare the database as docs/reference/postgres.md describes")
-	case err != nil:
+	case server != nil && server.Remedy(err) != "":
+		c.Add(store.Name, transport.SeverityError, err.Error(), store.Outage, server.Remedy(err))
+	default:
 		c.Failed(store.Name, err, store.Outage)
 		return
-	default:
-		c.Add(store.Name, transport.SeverityOK, "the "+store.Name+" store answers and permits its commands", "", "")
 	}
-	diagnoser, ok := server.(interface {
-		DiagnoseServer(context.Context) []transport.Finding
-	})
-	if !ok {
-		return
-	}
-	for _, f := range diagnoser.DiagnoseServer(ctx) {
+	for _, f := range server.Diagnose(ctx, store.Loss) {
 		if f.Severity == transport.SeverityDataLoss {
 			// That severity is reserved for the loss of jobs.
 			f.Severity = transport.SeverityWarning
-		}
-		if f.Check != "memory" && f.Check != "connections" && !hasTables {
-			f.Consequence = "if Redis loses keys, " + store.Loss
 		}
 		if f.Severity != transport.SeverityOK {
 			c.Add(store.Name, f.Severity, "transport "+store.Transport+": "+f.Message, f.Consequence, f.Fix)

@@ -18,8 +18,3 @@ func (d *Driver) Diagnose(ctx context.Context, b core.Binding) ([]transport.Find
 	}
 	return doctor.DiagnoseQueue(ctx, dbOf(d), d.doctorLimits, b, options.Poll)
 }
-
-// DiagnoseServer checks the durability and upkeep of the database for the stores' tables.
-func (d *Driver) DiagnoseServer(ctx context.Context) []transport.Finding {
-	return doctor.DiagnoseStores(ctx, dbOf(d), d.doctorLimits)
-}

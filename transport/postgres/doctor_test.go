@@ -52,7 +52,7 @@ func TestDoctorPassesASoundDatabase(t *testing.T) {
 			pooler = "info pooler"
 		}
 		checkLines(t, f.diagnose(d), "ok version", pooler, "ok tls", "ok durability", "ok locks", "ok vacuum", "ok snapshot", "ok permissions")
-		checkLines(t, linesOf(t, d.DiagnoseServer(t.Context())), "ok durability", "ok locks", "ok vacuum", "ok snapshot")
+		checkLines(t, linesOf(t, d.StoreServer().Diagnose(t.Context(), "")), "ok durability", "ok locks", "ok vacuum", "ok snapshot")
 	})
 }
 

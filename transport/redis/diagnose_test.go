@@ -113,7 +113,7 @@ func TestDiagnoseCausesNoDenials(t *testing.T) {
 		}
 		defer d.Close(t.Context())
 		findings, err := d.Diagnose(t.Context(), binding())
-		findings = append(findings, d.DiagnoseServer(t.Context())...)
+		findings = append(findings, d.StoreServer().Diagnose(t.Context(), "limits start again")...)
 		denied := raw.ACLLog(t.Context(), 100).Val()
 		if err != nil || len(findings) == 0 || len(denied) > 0 {
 			t.Errorf("with %s: %v, %d denials, %+v", extra, err, len(denied), findings)

@@ -128,16 +128,6 @@ func (d *Driver) Diagnose(ctx context.Context, b core.Binding) ([]transport.Find
 	return doctor.Diagnose(ctx, q, objects)
 }
 
-// DiagnoseServer checks the eviction policy, persistence and memory of the server, or of one
-// Cluster node, for data that is kept there through [Driver.NewClient].
-func (d *Driver) DiagnoseServer(ctx context.Context) []transport.Finding {
-	q, _, err := d.resolve(core.Binding{Queue: "doctor"})
-	if err != nil {
-		return nil
-	}
-	return doctor.DiagnoseServer(ctx, q)
-}
-
 // Close closes the connections. Close the sources and publishers first.
 func (d *Driver) Close(context.Context) error { return d.pool.Close() }
 

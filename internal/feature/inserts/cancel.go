@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/database"
 	"github.com/goconsumer/consumer/internal/brokerops"
+	"github.com/goconsumer/consumer/internal/brokerops/storeserver"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/access"
@@ -118,11 +119,12 @@ func (f *Feature) joinRecords(tx database.Tx) (joined brokerops.Transaction, tra
 }
 
 func (f *Feature) hasRecordsBeside(process *config.Process) bool {
-	supplier, ok := f.Connections.InserterOf(process).(host.StoreSupplier)
-	if !ok {
+	driver, _ := f.Connections.InserterOf(process).(core.Driver)
+	server := storeserver.Of(driver)
+	if server == nil {
 		return false
 	}
-	store, release := supplier.RecordStore("")
+	store, release := server.Records("")
 	defer func() { _ = release() }() // The store has made no call.
 	return f.Tracker.Uses(store)
 }

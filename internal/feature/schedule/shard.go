@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/goconsumer/consumer/internal/brokerops/storeserver"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/access"
 	"github.com/goconsumer/consumer/internal/shared/schedule"
 )
@@ -43,13 +43,13 @@ func parseShard(text string) (l shard, err error) {
 }
 
 func shardOf(f *Feature, process *config.Process) shard {
-	if f.Config().Path != "" {
-		return shard{Process: process.Name, Queue: process.Queue, OnRedis: process.Family == "redis", OnPostgres: process.Family == "postgres"}
+	name, family := process.Name, process.Family
+	if f.Config().Path == "" {
+		driver, _ := f.Connections.CurrentDriver(process.Transport) // nil only if the connections are closed
+		name = ""
+		family = storeserver.FamilyOf(driver)
 	}
-	driver, _ := f.Connections.CurrentDriver(process.Transport) // nil only if the connections are closed
-	onRedis := host.HostsStoresInMemory(driver)
-	_, onPostgres := driver.(host.SQLDriver)
-	return shard{Queue: process.Queue, OnRedis: onRedis, OnPostgres: onPostgres}
+	return shard{Process: name, Queue: process.Queue, OnRedis: family == "redis", OnPostgres: family == "postgres"}
 }
 
 func (l shard) isOnSameKindOfBroker(other shard) bool {

@@ -6,15 +6,19 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/brokerops/storeserver"
 	"github.com/goconsumer/consumer/internal/config"
-	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 )
 
 type postgresDriver struct{ core.Driver }
 
-func (postgresDriver) StoreDB() pgsql.DB { return nil }
+func (postgresDriver) StoreServer() storeserver.Server { return postgresServer{} }
+
+type postgresServer struct{ storeserver.Server }
+
+func (postgresServer) Family() string { return "postgres" }
 
 func TestGoAndYAMLProgramsShareTheSchedulesOfAQueueOnPostgres(t *testing.T) {
 	onSite(t, func(t *testing.T, s *site) {
