@@ -45,6 +45,10 @@ func TestInvalidSettingsNameTheirField(t *testing.T) {
 	}
 	for want, queue := range map[string]consumer.QueueConfig{
 		"Replicas is -1":            {Replicas: -1},
+		"Concurrency is 100001":     {Concurrency: 100_001},
+		"ShutdownTimeout is 30ns":   {ShutdownTimeout: 30},
+		"MaxSize is -1":             {MaxSize: -1},
+		"MaxDelay is 60ns":          {Retry: consumer.RetryPolicy{BaseDelay: consumer.NoDelay, MaxDelay: 60}},
 		"Ordering is fifo":          {Ordering: "fifo"},
 		"Format is xml":             {Format: "xml"},
 		"MaxCrashes is -1":          {MaxCrashes: -1},

@@ -24,6 +24,9 @@ func (q QueueConfig) fields() []queueField {
 	breaker := q.CircuitBreaker.settings()
 	return []queueField{
 		{"replicas", "Replicas", q.Replicas},
+		{"concurrency", "Concurrency", q.Concurrency},
+		{"shutdown_timeout", "ShutdownTimeout", q.ShutdownTimeout},
+		{"max_size", "MaxSize", q.MaxSize},
 		{"ordering", "Ordering", q.Ordering},
 		{"retry_order", "RetryOrder", q.RetryOrder},
 		{"order_by", "OrderBy", q.OrderBy},
@@ -81,12 +84,6 @@ func validateQueue(q QueueConfig, process *config.Process) error {
 		return errors.New("a Decoder or Mapping cannot be combined with FormatDelayQueue")
 	case q.RetryUnregistered && q.SkipUnregistered, q.FailUnregistered && (q.RetryUnregistered || q.SkipUnregistered):
 		return errors.New("only one of RetryUnregistered, FailUnregistered and SkipUnregistered can be set")
-	case q.Concurrency < 0:
-		return errors.New("the field Concurrency must not be negative")
-	case q.MaxSize < 0:
-		return errors.New("the field MaxSize must not be negative")
-	case q.ShutdownTimeout < 0:
-		return errors.New("the field ShutdownTimeout must not be negative")
 	}
 	errs := []error{q.validateRetries(), q.DeadLetter.validate()}
 	for _, field := range q.fields() {
@@ -121,7 +118,11 @@ func validateRetry(p RetryPolicy) error {
 	if err := p.Validate(); err != nil {
 		return err
 	}
-	return errors.Join(checkValue("Multiplier", "retry.multiplier", p.Multiplier), checkValue("Jitter", "retry.jitter", p.Jitter))
+	return errors.Join(
+		checkValue("Multiplier", "retry.multiplier", p.Multiplier),
+		checkValue("MaxDelay", "retry.max_delay", p.MaxDelay),
+		checkValue("Jitter", "retry.jitter", p.Jitter),
+	)
 }
 
 // checkValue accepts the zero value, which selects the default.

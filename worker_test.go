@@ -78,10 +78,10 @@ func TestRunReportsMistakesInTheSetup(t *testing.T) {
 		handlers int
 		config   consumer.QueueConfig
 	}{
-		"has no handlers":      {queue: "orders"},
-		`for "order.close"`:    {queue: "orders", handlers: 2},
-		"a queue":              {handlers: 1},
-		"must not be negative": {"orders", 1, consumer.QueueConfig{Concurrency: -1}},
+		"has no handlers":   {queue: "orders"},
+		`for "order.close"`: {queue: "orders", handlers: 2},
+		"a queue":           {handlers: 1},
+		"Concurrency is -1": {"orders", 1, consumer.QueueConfig{Concurrency: -1}},
 	} {
 		worker := consumer.NewWorker(drivertest.NewMemory(drivertest.Shape{}).Open(), c.queue, consumer.WithQueue("orders", c.config))
 		for range c.handlers {
