@@ -54,7 +54,7 @@ func TestCommonSpellingsAreAccepted(t *testing.T) {
 		c, err := parseText(test.file)
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
-		} else if got, _ := c.Process("p").Setting(test.key); got != test.want {
+		} else if got := c.Process("p").Setting(test.key); got != test.want {
 			t.Errorf("%s: %s = %v, want %v", name, test.key, got, test.want)
 		}
 	}

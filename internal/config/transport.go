@@ -92,13 +92,6 @@ func (r *reader) ignoreUnknownKeys(entries ...*entry) {
 	}
 }
 
-// Setting returns the effective value of a process key, such as "retry.type", and
-// whether the file or the environment sets it. p must come from a file.
-func (p *Process) Setting(key string) (value any, explicit bool) {
-	s := p.section.at(key)
-	return s.value(), s.exists()
-}
-
 // settings implements transport.Process.
 type settings struct {
 	section section
