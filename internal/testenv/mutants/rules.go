@@ -83,8 +83,8 @@ func ruleFaults() []mutant {
 		},
 		{
 			says: "operation", bug: "a removal reports an error after it has succeeded", file: "internal/ops/manage/jobs.go",
-			old: "return j.remove(ctx, id, newErasure(j.service))",
-			new: "return cmp.Or(j.remove(ctx, id, newErasure(j.service)), core.ErrUnavailable)",
+			old: "return j.remove(ctx, id, newErasure(j.deps))",
+			new: "return cmp.Or(j.remove(ctx, id, newErasure(j.deps)), core.ErrUnavailable)",
 		},
 		{
 			says: "order", bug: "the last job of a key goes first", file: "core/engine_sequencer.go",
