@@ -1,9 +1,6 @@
 package app
 
 import (
-	"cmp"
-	"math"
-
 	"github.com/spf13/cobra"
 )
 
@@ -103,17 +100,4 @@ func RefuseEmpty(cmd *cobra.Command, names ...string) error {
 // AddDropCheckpointFlag adds --drop-checkpoint.
 func AddDropCheckpointFlag(cmd *cobra.Command, drop *bool) {
 	cmd.Flags().BoolVar(drop, "drop-checkpoint", false, "start from the beginning, and not from the saved checkpoint")
-}
-
-// CollectPages follows cursors until it has limit items or the listing ends. 0 is no limit.
-func CollectPages[T any](limit, pageSize int, read func(cursor string, size int) ([]T, string, error)) (all []T, more bool, err error) {
-	all, limit = []T{}, cmp.Or(limit, math.MaxInt)
-	for cursor := ""; ; {
-		var page []T
-		page, cursor, err = read(cursor, min(limit-len(all), pageSize))
-		all = append(all, page...)
-		if err != nil || cursor == "" || len(all) >= limit {
-			return all, cursor != "", err
-		}
-	}
 }

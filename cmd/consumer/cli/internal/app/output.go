@@ -26,6 +26,9 @@ const (
 	OutputNDJSON OutputFlag = "ndjson"
 )
 
+// OutputBuffer is the buffer size of the commands that stream their results.
+const OutputBuffer = 64 << 10
+
 // formatValue parses --output, which is either the command's default format or json.
 type formatValue struct{ value, standard OutputFlag }
 

@@ -13,9 +13,6 @@ import (
 	"github.com/goconsumer/consumer/internal/ops/manage"
 )
 
-// exportBuffer is the output buffer size of the dlq commands.
-const exportBuffer = 64 << 10
-
 func dlqExportCommand(p *app.Program) *cobra.Command {
 	var flags dlqFilter
 	cmd := &cobra.Command{
@@ -33,7 +30,7 @@ publish --file reads this format.`,
 		if err != nil {
 			return err
 		}
-		records := &recordPrinter{out: bufio.NewWriterSize(cmd.OutOrStdout(), exportBuffer), array: *output == app.OutputJSON}
+		records := &recordPrinter{out: bufio.NewWriterSize(cmd.OutOrStdout(), app.OutputBuffer), array: *output == app.OutputJSON}
 		bar := &app.Progress{}
 		// On a terminal, the records would overwrite the bar.
 		if !app.IsTerminal(p.Process.Stdout) {

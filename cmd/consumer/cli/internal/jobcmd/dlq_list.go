@@ -3,13 +3,11 @@ package jobcmd
 import (
 	"bufio"
 	"cmp"
-	"fmt"
 	"io"
 	"math"
 	"time"
 
 	"github.com/jedib0t/go-pretty/v6/table"
-	"github.com/jedib0t/go-pretty/v6/text"
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
@@ -46,28 +44,21 @@ func dlqListCommand(p *app.Program) *cobra.Command {
 	return cmd
 }
 
-// deadPrinter streams dead letters in constant memory. It renders a table in blocks; a later
-// block can widen a column but never narrows one.
+// deadPrinter streams dead letters in constant memory. It has either an array or a table.
 type deadPrinter struct {
-	out         *bufio.Writer
-	array       *app.JSONArray // It is nil for a table.
+	array       *app.JSONArray
+	table       *app.BlockTable
 	withProcess bool
-	header      table.Row
 	count       int
-	rows        []table.Row
-	widths      []int
 }
 
-// deadBlock is the number of rows buffered to compute column widths.
-const deadBlock = 1000
-
-func newDeadPrinter(out io.Writer, output app.OutputFlag, withProcess bool) *deadPrinter {
-	d := &deadPrinter{out: bufio.NewWriterSize(out, exportBuffer), withProcess: withProcess}
+func newDeadPrinter(w io.Writer, output app.OutputFlag, withProcess bool) *deadPrinter {
+	d, out := &deadPrinter{withProcess: withProcess}, bufio.NewWriterSize(w, app.OutputBuffer)
 	if output == app.OutputJSON {
-		d.array = &app.JSONArray{Out: d.out}
+		d.array = &app.JSONArray{Out: out}
+	} else {
+		d.table = app.NewBlockTable(out, d.row("id", "process", "type", "reason", "attempt", "at", "error")...)
 	}
-	d.header = d.row("id", "process", "type", "reason", "attempt", "at", "error")
-	d.widths = make([]int, len(d.header))
 	return d
 }
 
@@ -84,44 +75,17 @@ func (d *deadPrinter) add(entry manage.DeadEntry) error {
 	if d.array != nil {
 		return d.array.Add(entry)
 	}
-	d.rows = append(d.rows, d.row(
+	return d.table.Add(d.row(
 		app.OneLine(entry.ID, math.MaxInt), entry.Process, app.OneLine(entry.Type, math.MaxInt), app.OneLine(entry.Reason, math.MaxInt),
 		entry.Attempt, formatUnix(entry.At), app.ErrorLine(cmp.Or(entry.Error, entry.Unreadable), 60),
 	))
-	if len(d.rows) == deadBlock {
-		return d.flushRows()
-	}
-	return nil
-}
-
-// flushRows prints the buffered rows. Only the first block has a header.
-func (d *deadPrinter) flushRows() error {
-	t := app.NewTable(d.out, d.header...)
-	if d.count > len(d.rows) {
-		t.ResetHeaders()
-	}
-	var columns []table.ColumnConfig
-	for i := range d.widths {
-		for _, row := range d.rows {
-			d.widths[i] = max(d.widths[i], text.StringWidthWithoutEscSequences(fmt.Sprint(row[i])))
-		}
-		columns = append(columns, table.ColumnConfig{Number: i + 1, WidthMin: d.widths[i]})
-	}
-	t.SetColumnConfigs(columns)
-	t.AppendRows(d.rows)
-	t.Render()
-	d.rows = d.rows[:0]
-	return d.out.Flush()
 }
 
 func (d *deadPrinter) end() error {
 	if d.array != nil {
 		return d.array.End()
 	}
-	if d.count == 0 || len(d.rows) > 0 {
-		return d.flushRows()
-	}
-	return nil
+	return d.table.End()
 }
 
 // formatUnix formats Unix seconds as RFC 3339, and 0 as "-".

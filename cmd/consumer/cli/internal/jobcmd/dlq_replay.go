@@ -155,7 +155,7 @@ func skippedError(report deadletter.Report, process string) error {
 
 // printJobs writes the jobs as NDJSON, for `publish --file`.
 func (d *dlqChange) printJobs() error {
-	out := bufio.NewWriterSize(d.cmd.OutOrStdout(), exportBuffer)
+	out := bufio.NewWriterSize(d.cmd.OutOrStdout(), app.OutputBuffer)
 	var report deadletter.Report
 	now := time.Now()
 	options := deadops.ReplayOptions{DropCheckpoint: d.flags.dropCheckpoint}

@@ -3,10 +3,10 @@ package jobcmd
 import (
 	"cmp"
 	"fmt"
-	"io"
 	"math"
 	"strconv"
 
+	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
@@ -15,6 +15,9 @@ import (
 	"github.com/goconsumer/consumer/internal/wiring"
 	"github.com/goconsumer/consumer/tracking"
 )
+
+// jobPageBytes ends a page of large jobs early.
+const jobPageBytes = 4 << 20
 
 func jobsListCommand(p *app.Program) *cobra.Command {
 	cmd := &cobra.Command{
@@ -36,44 +39,42 @@ func jobsListCommand(p *app.Program) *cobra.Command {
 			return err
 		}
 		q.Ascending = *oldestFirst
+		q.MaxBytes = jobPageBytes
 		return withJobs(cmd.Context(), p, func(service *wiring.Service, jobs *manage.Jobs) error {
 			jobs.RecordInserted(cmd.Context(), q.Process)
 			unchecked := 0
-			found, more, err := app.CollectPages(limit, track.MaxPageSize, func(cursor string, size int) ([]tracking.Job, string, error) {
+			listing := app.NewListing(cmd.OutOrStdout(), *output, jobRow, "id", "process", "type", "state", "attempt", "progress", "created", "error")
+			more, err := app.EachInPages(limit, track.MaxPageSize, func(cursor string, size int) ([]tracking.Job, string, error) {
 				q.Cursor = cursor
 				q.Limit = size
 				page, err := jobs.Queries.List(cmd.Context(), q)
 				unchecked += page.Unchecked
 				return page.Jobs, page.Next, err
-			})
-			if err == nil && len(found) == 0 && q.Process != "" {
+			}, listing.Add)
+			if err == nil && listing.Count == 0 && q.Process != "" {
 				// An unknown process without jobs is probably misspelt.
 				_, err = service.Process(q.Process)
 			}
-			if err != nil {
+			if err := listing.End(err); err != nil {
 				return err
 			}
 			if unchecked > 0 {
 				cmd.PrintErrf("%s could not be compared with --where, because the payload or meta is not stored.\n", app.Counted(unchecked, "job", "jobs"))
 			}
 			if more {
-				defer cmd.PrintErrf("Showing the first %d jobs; raise --limit to see more.\n", limit)
+				cmd.PrintErrf("Showing the first %d jobs; raise --limit to see more.\n", limit)
 			}
-			return app.Render(cmd, *output, found, printJobs)
+			return nil
 		})
 	}
 	return cmd
 }
 
-func printJobs(w io.Writer, jobs []tracking.Job) {
-	t := app.NewTable(w, "id", "process", "type", "state", "attempt", "progress", "created", "error")
-	for _, job := range jobs {
-		t.AppendRow([]any{
-			app.OneLine(job.ID, math.MaxInt), app.OneLine(job.Process, 40), app.OneLine(job.Type, 40), job.State.Label(),
-			attemptOf(job), fmt.Sprintf("%d%%", job.Progress.Percent), app.JobTime(job.CreatedAt), app.ErrorLine(job.Error, 50),
-		})
+func jobRow(job tracking.Job) table.Row {
+	return table.Row{
+		app.OneLine(job.ID, math.MaxInt), app.OneLine(job.Process, 40), app.OneLine(job.Type, 40), job.State.Label(),
+		attemptOf(job), fmt.Sprintf("%d%%", job.Progress.Percent), app.JobTime(job.CreatedAt), app.ErrorLine(job.Error, 50),
 	}
-	t.Render()
 }
 
 func attemptOf(job tracking.Job) string {

@@ -36,7 +36,7 @@ type publishPrinter struct {
 }
 
 func newPublishPrinter(out io.Writer, output app.OutputFlag, waits bool) *publishPrinter {
-	printer := &publishPrinter{out: bufio.NewWriterSize(out, exportBuffer), waits: waits}
+	printer := &publishPrinter{out: bufio.NewWriterSize(out, app.OutputBuffer), waits: waits}
 	if output == app.OutputJSON {
 		printer.array = &app.JSONArray{Out: printer.out}
 	}

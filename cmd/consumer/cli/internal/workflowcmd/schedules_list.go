@@ -57,11 +57,13 @@ func schedulesListCommand(p *app.Program) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		found, more, err := collectSchedules(cmd.Context(), service.Schedules, q, limit)
+		listing := app.NewListing(cmd.OutOrStdout(), *output, scheduleRow, "name", "when", "process", "type", "last run", "next run", "source", "state", "dropped")
+		more, err := eachSchedule(cmd.Context(), service.Schedules, q, limit, listing.Add)
 		if errors.Is(err, host.ErrInvalid) {
 			return err
 		}
-		err = errors.Join(app.BrokerError(err), app.Render(cmd, *output, found, printSchedules))
+		// Without the store, the list of the config's schedules is still complete.
+		err = cmp.Or(app.BrokerError(err), listing.End(nil))
 		if err == nil && more {
 			cmd.PrintErrf("Showing the first %s; raise --limit to see more.\n", app.Counted(limit, "schedule", "schedules"))
 		}
@@ -70,30 +72,26 @@ func schedulesListCommand(p *app.Program) *cobra.Command {
 	return cmd
 }
 
-// collectSchedules is app.CollectPages for schedules. q.Type may be a pattern.
-func collectSchedules(ctx context.Context, schedules *scheduling.Feature, q schedule.Query, limit int) (all []schedule.Status, more bool, err error) {
+// eachSchedule is app.EachInPages for schedules. q.Type may be a pattern.
+func eachSchedule(ctx context.Context, schedules *scheduling.Feature, q schedule.Query, limit int, visit func(schedule.Status) error) (more bool, err error) {
 	pattern := "*"
 	if app.IsPattern(q.Type) {
 		pattern = q.Type
 		q.Type = ""
 	}
-	return app.CollectPages(limit, schedule.MaxPageSize, func(cursor string, size int) ([]schedule.Status, string, error) {
+	return app.EachInPages(limit, schedule.MaxPageSize, func(cursor string, size int) ([]schedule.Status, string, error) {
 		q.Cursor = cursor
 		q.Limit = size
 		page, err := schedules.List(ctx, q)
 		isOtherType := func(s schedule.Status) bool { return !glob.Match(pattern, s.Type) }
 		return slices.DeleteFunc(page.Schedules, isOtherType), page.Next, err
-	})
+	}, visit)
 }
 
-func printSchedules(w io.Writer, statuses []schedule.Status) {
-	t := app.NewTable(w, "name", "when", "process", "type", "last run", "next run", "source", "state", "dropped")
-	for _, s := range statuses {
-		when, last, next := scheduleTimes(s)
-		dropped := cmp.Or(app.OneLine(describeDropped(s.Dropped), droppedWidth), "-")
-		t.AppendRow(table.Row{s.Name, when, app.OneLine(s.Process, math.MaxInt), app.OneLine(s.Type, math.MaxInt), last, next, string(s.Source), string(s.State), dropped})
-	}
-	t.Render()
+func scheduleRow(s schedule.Status) table.Row {
+	when, last, next := scheduleTimes(s)
+	dropped := cmp.Or(app.OneLine(describeDropped(s.Dropped), droppedWidth), "-")
+	return table.Row{s.Name, when, app.OneLine(s.Process, math.MaxInt), app.OneLine(s.Type, math.MaxInt), last, next, string(s.Source), string(s.State), dropped}
 }
 
 func printSchedule(w io.Writer, s schedule.Status) {

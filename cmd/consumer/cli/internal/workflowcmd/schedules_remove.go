@@ -61,11 +61,15 @@ func removeSchedules(p *app.Program, cmd *cobra.Command, where string, yes bool)
 	if err != nil {
 		return 0, err
 	}
-	found, _, err := collectSchedules(cmd.Context(), service.Schedules, schedule.Query{Where: where}, 0)
-	if err != nil || len(found) == 0 {
+	matching := 0
+	_, err = eachSchedule(cmd.Context(), service.Schedules, schedule.Query{Where: where}, 0, func(schedule.Status) error {
+		matching++
+		return nil
+	})
+	if err != nil || matching == 0 {
 		return 0, app.BrokerError(err)
 	}
-	err = p.Process.Confirm(cmd, yes, "Delete "+app.Counted(len(found), "schedule", "schedules"))
+	err = p.Process.Confirm(cmd, yes, "Delete "+app.Counted(matching, "schedule", "schedules"))
 	if err != nil {
 		return 0, err
 	}

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"math"
 
+	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
@@ -50,33 +50,33 @@ func workflowsListCommand(p *app.Program) *cobra.Command {
 			q.Awaiting = true
 		}
 		return withWorkflows(p, func(workflows *workflow.Workflows) error {
-			all, more, unchecked, err := collectWorkflows(cmd.Context(), workflows, q, limit)
-			if err != nil {
+			listing := app.NewListing(cmd.OutOrStdout(), *output, workflowRow, "id", "name", "state", "succeeded", "created", "finished", "error")
+			more, unchecked, err := eachWorkflow(cmd.Context(), workflows, q, limit, listing.Add)
+			if err := listing.End(err); err != nil {
 				return err
 			}
-			err = app.Render(cmd, *output, all, printWorkflows)
 			if unchecked > 0 {
 				p.Notice("%s", uncheckedWorkflows(unchecked))
 			}
 			if more {
 				cmd.PrintErrf("Showing the first %s; raise --limit to see more.\n", app.Counted(limit, "workflow", "workflows"))
 			}
-			return err
+			return nil
 		})
 	}
 	return cmd
 }
 
-// collectWorkflows also counts the workflows that cannot be compared with q.Where.
-func collectWorkflows(ctx context.Context, workflows *workflow.Workflows, q model.Query, limit int) (all []model.Status, more bool, unchecked int, err error) {
-	all, more, err = app.CollectPages(limit, workflowPageSize, func(cursor string, size int) ([]model.Status, string, error) {
+// eachWorkflow also counts the workflows that cannot be compared with q.Where.
+func eachWorkflow(ctx context.Context, workflows *workflow.Workflows, q model.Query, limit int, visit func(model.Status) error) (more bool, unchecked int, err error) {
+	more, err = app.EachInPages(limit, workflowPageSize, func(cursor string, size int) ([]model.Status, string, error) {
 		q.Cursor = cursor
 		q.Limit = size
 		page, err := workflows.Read.List(ctx, q)
 		unchecked += page.Unchecked
 		return page.Workflows, page.Next, err
-	})
-	return all, more, unchecked, err
+	}, visit)
+	return more, unchecked, err
 }
 
 func uncheckedWorkflows(n int) error {
@@ -84,13 +84,9 @@ func uncheckedWorkflows(n int) error {
 		"select those by id, or by --state", app.Counted(n, "workflow", "workflows"))
 }
 
-func printWorkflows(w io.Writer, all []model.Status) {
-	t := app.NewTable(w, "id", "name", "state", "succeeded", "created", "finished", "error")
-	for _, s := range all {
-		t.AppendRow([]any{
-			app.OneLine(s.ID, math.MaxInt), app.OneLine(s.Name, 40), workflowState(s), fmt.Sprintf("%d/%d", s.Counts.Succeeded, s.Counts.Total),
-			app.JobTime(s.CreatedAt), app.JobTime(s.FinishedAt), app.ErrorLine(cmp.Or(s.Stalled, s.Error), 60),
-		})
+func workflowRow(s model.Status) table.Row {
+	return table.Row{
+		app.OneLine(s.ID, math.MaxInt), app.OneLine(s.Name, 40), workflowState(s), fmt.Sprintf("%d/%d", s.Counts.Succeeded, s.Counts.Total),
+		app.JobTime(s.CreatedAt), app.JobTime(s.FinishedAt), app.ErrorLine(cmp.Or(s.Stalled, s.Error), 60),
 	}
-	t.Render()
 }

@@ -124,7 +124,10 @@ func removeEndedWorkflows(p *app.Program, cmd *cobra.Command, workflows *workflo
 // removeMatchingWorkflows returns an error if it may have left a workflow that meets --where.
 func removeMatchingWorkflows(p *app.Program, cmd *cobra.Command, workflows *workflow.Workflows, e *host.Erasure, flags workflowRemovalFlags) (matching int, _ error) {
 	ctx := cmd.Context()
-	found, _, unchecked, err := collectWorkflows(ctx, workflows, model.Query{State: model.State(flags.state), Where: e.Where}, 0)
+	_, unchecked, err := eachWorkflow(ctx, workflows, model.Query{State: model.State(flags.state), Where: e.Where}, 0, func(model.Status) error {
+		matching++
+		return nil
+	})
 	if err != nil {
 		return 0, err
 	}
@@ -132,15 +135,15 @@ func removeMatchingWorkflows(p *app.Program, cmd *cobra.Command, workflows *work
 	if unchecked > 0 {
 		incomplete = uncheckedWorkflows(unchecked)
 	}
-	if flags.dryRun || len(found) == 0 {
-		return len(found), incomplete
+	if flags.dryRun || matching == 0 {
+		return matching, incomplete
 	}
-	err = p.Process.Confirm(cmd, flags.yes, "Cancel and delete "+app.Counted(len(found), "workflow", "workflows"))
+	err = p.Process.Confirm(cmd, flags.yes, "Cancel and delete "+app.Counted(matching, "workflow", "workflows"))
 	if err != nil {
 		return 0, err
 	}
 	p.Audit.Change().Start()
-	return len(found), workflows.EraseMatching(ctx, e, model.State(flags.state))
+	return matching, workflows.EraseMatching(ctx, e, model.State(flags.state))
 }
 
 func printWorkflowRemoval(w io.Writer, r removal) {

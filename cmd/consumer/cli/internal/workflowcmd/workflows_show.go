@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
 	"github.com/goconsumer/consumer/cmd/consumer/cli/internal/app"
@@ -16,11 +17,6 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/host"
 )
-
-type workflowDetails struct {
-	model.Status
-	Steps []model.StepStatus `json:"steps"`
-}
 
 func workflowsShowCommand(p *app.Program) *cobra.Command {
 	cmd := &cobra.Command{
@@ -60,15 +56,18 @@ func showWorkflow(cmd *cobra.Command, workflows *workflow.Workflows, id string, 
 	if err != nil {
 		return err
 	}
-	steps, more, err := app.CollectPages(limit, workflowPageSize, func(cursor string, size int) ([]model.StepStatus, string, error) {
-		page, err := workflows.Read.Steps(cmd.Context(), id, model.StepQuery{State: state, Results: output == app.OutputJSON, Limit: size, Cursor: cursor})
-		return page.Steps, page.Next, err
-	})
-	if err != nil {
+	listing := app.NewListing(cmd.OutOrStdout(), output, stepRow, "step", "process", "type", "state", "needs", "duration", "error")
+	if output != app.OutputJSON {
+		printWorkflow(cmd.OutOrStdout(), status)
+	} else if err := listing.Within(status, "steps"); err != nil {
 		return err
 	}
-	err = app.Render(cmd, output, workflowDetails{status, steps}, printWorkflow)
-	if more {
+	more, err := app.EachInPages(limit, workflowPageSize, func(cursor string, size int) ([]model.StepStatus, string, error) {
+		page, err := workflows.Read.Steps(cmd.Context(), id, model.StepQuery{State: state, Results: output == app.OutputJSON, Limit: size, Cursor: cursor})
+		return page.Steps, page.Next, err
+	}, listing.Add)
+	err = listing.End(err)
+	if err == nil && more {
 		cmd.PrintErrf("Showing the first %s; raise --limit to see more.\n", app.Counted(limit, "step", "steps"))
 	}
 	return err
@@ -82,7 +81,7 @@ func showStep(cmd *cobra.Command, workflows *workflow.Workflows, id, name string
 	return app.Render(cmd, output, page.Steps[0], printStep)
 }
 
-func printWorkflow(w io.Writer, d workflowDetails) {
+func printWorkflow(w io.Writer, d model.Status) {
 	expiry := "expires"
 	if d.State == model.Running {
 		expiry = "timeout"
@@ -92,19 +91,18 @@ func printWorkflow(w io.Writer, d workflowDetails) {
 		fix = host.Stall{Process: d.StalledProcess}.Fix()
 	}
 	printLabelled(w, [][2]string{
-		{"id", d.ID}, {"name", d.Name}, {"state", workflowState(d.Status)}, {"stalled", d.Stalled}, {"fix", fix},
+		{"id", d.ID}, {"name", d.Name}, {"state", workflowState(d)}, {"stalled", d.Stalled}, {"fix", fix},
 		{"error", d.Error}, {"steps", stepCounts(d.Counts)},
 		{"created", app.JobTime(d.CreatedAt)}, {"finished", app.JobTime(d.FinishedAt)}, {expiry, app.JobTime(d.ExpiresAt)}, {"trace", d.TraceID},
 	})
 	fmt.Fprintln(w)
-	t := app.NewTable(w, "step", "process", "type", "state", "needs", "duration", "error")
-	for _, s := range d.Steps {
-		t.AppendRow([]any{
-			app.OneLine(s.Name, math.MaxInt), app.OneLine(s.Process, 40), app.OneLine(stepType(s), 40), stepState(s),
-			app.OneLine(stepNeeds(s, 2), 60), stepDuration(s), app.ErrorLine(s.Error, 60),
-		})
+}
+
+func stepRow(s model.StepStatus) table.Row {
+	return table.Row{
+		app.OneLine(s.Name, math.MaxInt), app.OneLine(s.Process, 40), app.OneLine(stepType(s), 40), stepState(s),
+		app.OneLine(stepNeeds(s, 2), 60), stepDuration(s), app.ErrorLine(s.Error, 60),
 	}
-	t.Render()
 }
 
 func printStep(w io.Writer, s model.StepStatus) {
