@@ -17,6 +17,7 @@ import (
 	"github.com/goconsumer/consumer/internal/feature/sqldead"
 	"github.com/goconsumer/consumer/internal/sqldb"
 	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/sourcetest"
 	"github.com/goconsumer/consumer/internal/testenv/testsql"
 )
 
@@ -52,6 +53,7 @@ func testDeadLetterFilters(t *testing.T, server *testsql.Server) {
 			t.Errorf("%+v: got %d entries, want %d", filter, len(got), len(want))
 		}
 	}
+	sourcetest.CheckDeadPages(t, store)
 	visited := 0
 	purged, err := deadops.Purge(t.Context(), store, deadletter.Filter{Reason: jobrun.ReasonMalformed},
 		deadops.PurgeOptions{Progress: func(n, _ int) { visited = n }})

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"encoding/json"
 	"net/url"
 	"slices"
 	"strings"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/integration/internal/webtest"
+	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/processes/admin"
 )
 
@@ -30,7 +32,12 @@ func TestJobsAndDeadLettersOnEveryBroker(t *testing.T) {
 			s.Run(id, "mail", webtest.Script{Fail: "bounce " + id}, "dead")
 		}
 		s.Await("/api/v1/stats", `{"processes":[{"process":"play","state":"running","dead":4}]}`)
-		s.Expect("GET "+webtest.DeadPath+"?limit=3", "", `{"items":[{},{},{}],"next_cursor":"3"}`)
+		s.Expect("GET "+webtest.DeadPath+"?limit=3", "", `{"items":[{},{},{}]}`)
+		var first struct {
+			Next string `json:"next_cursor"`
+		}
+		testenv.Must(t, json.Unmarshal([]byte(s.Call("GET "+webtest.DeadPath+"?limit=3", "", 200)), &first))
+		s.Expect("GET "+webtest.DeadPath+"?limit=3&cursor="+first.Next, "", `{"items":[{}],"next_cursor":null}`)
 		s.Expect("GET "+webtest.DeadPath+"?limit=3&cursor=3", "", `{"items":[{}],"next_cursor":null}`)
 		s.Expect("GET "+webtest.DeadPath+"/b", "", `{"reason":"failed","job":{"payload":{"fail":"bounce b"}}}`)
 		s.Expect("POST "+webtest.DeadPath+"/purge", `{"all":true,"dry_run":true}`, `{"count":4}`)

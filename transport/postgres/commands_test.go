@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/sourcetest"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/postgres/internal/broker"
 	"github.com/goconsumer/consumer/transport/postgres/internal/deadtable"
@@ -230,6 +231,7 @@ func TestAVisitReadsDeadLettersOnceAndInOrder(t *testing.T) {
 			t.Errorf("%d entries were visited and %d are left: %v", seen, count, err)
 		}
 		testenv.Must(t, store.Visit(t.Context(), func(deadletter.Page) error { return deadletter.ErrEnough }))
+		sourcetest.CheckDeadPages(t, store)
 	})
 }
 

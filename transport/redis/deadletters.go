@@ -25,6 +25,7 @@ type deadLetters struct {
 var (
 	_ deadletter.Opener = (*Driver)(nil)
 	_ deadops.Excluder  = (*deadLetters)(nil)
+	_ deadops.Seeker    = (*deadLetters)(nil)
 )
 
 // OpenDeadLetters implements deadletter.Opener.
@@ -70,9 +71,25 @@ func (l *deadLetters) lengths(ctx context.Context) (lengths []int64, err error) 
 // Visit reads the dead letters, oldest first, and then any separate list of malformed input.
 // It skips entries added after the call, so a replay ends even if its jobs fail again.
 func (l *deadLetters) Visit(ctx context.Context, visit func(deadletter.Page) error) error {
+	return l.visitFrom(ctx, 0, visit)
+}
+
+// Seek implements deadops.Seeker. A position is the number of earlier entries.
+func (l *deadLetters) Seek(ctx context.Context, _ deadletter.Filter, from int64, visit func(*deadletter.Entry, int64) error) error {
+	position := from - 1
+	return l.visitFrom(ctx, from, func(page deadletter.Page) error {
+		return deadops.EachOf(page, func(e *deadletter.Entry) error {
+			position++
+			return visit(e, position)
+		})
+	})
+}
+
+func (l *deadLetters) visitFrom(ctx context.Context, skip int64, visit func(deadletter.Page) error) error {
 	lengths, err := l.lengths(ctx)
 	for i := 0; err == nil && i < len(lengths); i++ {
-		err = deadlist.Visit(ctx, l.q, l.q.Keys.DeadLists()[i], lengths[i], visit)
+		err = deadlist.Visit(ctx, l.q, l.q.Keys.DeadLists()[i], skip, lengths[i]-skip, visit)
+		skip = max(skip-lengths[i], 0)
 	}
 	if err == deadletter.ErrEnough {
 		return nil

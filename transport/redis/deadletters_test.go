@@ -18,6 +18,7 @@ import (
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/shared/jobresult"
 	"github.com/goconsumer/consumer/internal/testenv"
+	"github.com/goconsumer/consumer/internal/testenv/sourcetest"
 )
 
 // replayEnv passes the server's URL to TestReplayProcess.
@@ -249,6 +250,22 @@ func TestDeadLettersAreReadInPagesAndRemovedOneByOne(t *testing.T) {
 }
 
 // Others replay, purge or drop the oldest entries at the same time.
+func TestAPageOfDeadLettersStartsAtItsCursor(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t)
+	options := Options{KeyStyle: KeyStylePlain} // It has a second list.
+	for i, key := range newKeys(binding(), options.withDefaults()).DeadLists() {
+		for n := range 30 {
+			w.raw.LPush(t.Context(), key, fmt.Sprint("entry ", n, " of list ", i))
+		}
+	}
+	store, err := w.driver(options).OpenDeadLetters(t.Context(), binding())
+	if err != nil {
+		t.Fatal(err)
+	}
+	sourcetest.CheckDeadPages(t, store)
+}
+
 func TestReplayFindsShiftedEntriesAndSkipsRemovedOnes(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)

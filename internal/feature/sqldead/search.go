@@ -11,6 +11,7 @@ import (
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/base/rawjson"
 	"github.com/goconsumer/consumer/internal/base/slicex"
+	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/sqldb"
 )
 
@@ -27,6 +28,17 @@ func (s *Store) Visit(ctx context.Context, visit func(deadletter.Page) error) er
 
 // Search is Visit for the rows that may match the filter.
 func (s *Store) Search(ctx context.Context, filter deadletter.Filter, visit func(deadletter.Page) error) error {
+	return s.searchAfter(ctx, filter, 0, func(p *page) error { return visit(p) })
+}
+
+// Seek implements deadops.Seeker. A position is the id of a row.
+func (s *Store) Seek(ctx context.Context, filter deadletter.Filter, from int64, visit func(*deadletter.Entry, int64) error) error {
+	return s.searchAfter(ctx, filter, from-1, func(p *page) error {
+		return deadops.EachOf(p, func(e *deadletter.Entry) error { return visit(e, p.ids[e]) })
+	})
+}
+
+func (s *Store) searchAfter(ctx context.Context, filter deadletter.Filter, after int64, visit func(*page) error) error {
 	// Stop at the newest row of this moment: a replayed job may fail again during the visit.
 	newest, err := s.aggregate(ctx, "coalesce(max(id), 0)")
 	if err != nil {
@@ -34,7 +46,7 @@ func (s *Store) Search(ctx context.Context, filter deadletter.Filter, visit func
 	}
 	where, args := s.conditions(filter)
 	query := "SELECT id, record FROM " + table + " WHERE " + where + " AND id > ? AND id <= ? ORDER BY id LIMIT ?"
-	for after, limit := int64(0), 64; after < newest; {
+	for limit := 64; after < newest; {
 		p, err := s.readPage(ctx, query, append(args, after, newest, limit))
 		if err != nil || len(p.entries) == 0 {
 			return sqldb.Wrap("read dead letters", err)

@@ -35,6 +35,7 @@ var (
 	_ core.DeadSink    = (*Store)(nil)
 	_ deadletter.Store = (*Store)(nil)
 	_ deadops.Searcher = (*Store)(nil)
+	_ deadops.Seeker   = (*Store)(nil)
 	_ deadops.Excluder = (*Store)(nil)
 )
 

@@ -68,6 +68,14 @@ func (d *DeadLetters) Select(ctx context.Context, filter deadletter.Filter, visi
 	return deadops.Select(ctx, d.Store, d.Own(filter), visit)
 }
 
+// SelectPage is Select from a cursor on. It returns the cursor of the next page, if there is one.
+func (d *DeadLetters) SelectPage(ctx context.Context, filter deadletter.Filter, cursor string, visit func(*deadletter.Entry) error) (next string, _ error) {
+	if err := d.awaitNamed(ctx, filter); err != nil {
+		return "", err
+	}
+	return deadops.SelectPage(ctx, d.Store, d.Own(filter), cursor, visit)
+}
+
 // Purge deletes the dead letters that match filter and returns their number.
 func (d *DeadLetters) Purge(ctx context.Context, filter deadletter.Filter, opts deadops.PurgeOptions) (int, error) {
 	if err := d.awaitNamed(ctx, filter); err != nil {

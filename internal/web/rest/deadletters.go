@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -171,28 +170,17 @@ func (h *deadLetterHandlers) openDead(ctx context.Context, name string, parse fu
 	return dead, filter, err
 }
 
-// listDead uses the number of matches to skip as its cursor, because a broker's queue can
-// only be read from its start.
 func (h *deadLetterHandlers) listDead(ctx context.Context, in *listDeadInput, out *listWriter) error {
-	skip, err := strconv.ParseUint(cmp.Or(in.Cursor, "0"), 10, 30)
-	if err != nil {
-		return badRequest("cursor %q is not from a previous page", in.Cursor)
-	}
 	dead, filter, err := h.openDead(ctx, in.Name, in.parse)
 	if err != nil {
 		return err
 	}
-	end, seen := int(skip)+in.Limit, 0
-	filter.Limit = end + 1
-	return dead.Select(ctx, filter, func(e *deadletter.Entry) error {
-		seen++
-		if seen > end {
-			out.nextCursor = strconv.Itoa(end)
-		} else if seen > int(skip) {
-			return out.add(dead.Entry(e))
-		}
-		return nil
-	})
+	filter.Limit = in.Limit
+	out.nextCursor, err = dead.SelectPage(ctx, filter, in.Cursor, func(e *deadletter.Entry) error { return out.add(dead.Entry(e)) })
+	if errors.Is(err, deadops.ErrBadCursor) {
+		return badRequest("cursor %q is not from a previous page", in.Cursor)
+	}
+	return err
 }
 
 func (h *deadLetterHandlers) getDead(ctx context.Context, in *getDeadInput) (detail deadDetail, err error) {

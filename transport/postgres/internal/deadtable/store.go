@@ -43,7 +43,8 @@ func New(db *broker.Database, b core.Binding) *Store {
 }
 
 var (
-	_ deadops.Mover = (*deadLetterPage)(nil)
+	_ deadops.Mover  = (*deadLetterPage)(nil)
+	_ deadops.Seeker = (*Store)(nil)
 )
 
 func (l *Store) wrap(verb string, err error) error {
@@ -58,7 +59,18 @@ func (l *Store) Count(ctx context.Context) (count int64, err error) {
 
 // Visit implements deadletter.Store.
 func (l *Store) Visit(ctx context.Context, visit func(deadletter.Page) error) error {
-	var after, last int64
+	return l.visitAfter(ctx, 0, func(page *deadLetterPage) error { return visit(page) })
+}
+
+// Seek implements deadops.Seeker. A position is the id of a row.
+func (l *Store) Seek(ctx context.Context, _ deadletter.Filter, from int64, visit func(*deadletter.Entry, int64) error) error {
+	return l.visitAfter(ctx, from-1, func(page *deadLetterPage) error {
+		return deadops.EachOf(page, func(e *deadletter.Entry) error { return visit(e, page.ids[e]) })
+	})
+}
+
+func (l *Store) visitAfter(ctx context.Context, after int64, visit func(*deadLetterPage) error) error {
+	var last int64
 	err := broker.Run(ctx, l.db.Shared, pgsql.Exec(selectLastDeadLetter, l.queue).Into(&last))
 	// Many visits end after a few entries, so the pages start small.
 	for size := 64; err == nil && after < last; size = min(4*size, broker.MaxBatch) {

@@ -33,10 +33,10 @@ func NextPageSize(n, bytes int) int {
 	return max(min(int(pageBytes*int64(n)/int64(bytes+1)), 8*n, 1000), 1)
 }
 
-// Visit passes the n oldest entries of a list to visit, in pages. Positions count from the
+// Visit passes n entries of a list to visit, in pages, starting at an offset. Positions count from the
 // tail, so new entries at the head do not shift them.
-func Visit(ctx context.Context, q *broker.Queue, key string, n int64, visit func(deadletter.Page) error) error {
-	for offset, size := int64(0), FirstPageSize; n > 0; {
+func Visit(ctx context.Context, q *broker.Queue, key string, offset, n int64, visit func(deadletter.Page) error) error {
+	for size := FirstPageSize; n > 0; {
 		records, err := readPage(ctx, q, key, offset, min(int64(size), n))
 		if err != nil || len(records) == 0 {
 			return q.WrapSetup("read "+key, err)
