@@ -26,6 +26,7 @@ func TestDatabase(t *testing.T) {
 			"key order":             testKeyOrder,
 			"failing broker":        testFailingBroker,
 			"notification":          testNotification,
+			"idle polls":            testIdlePolls,
 			"Go API":                testGoAPI,
 			"shared registry":       testSharedRegistry,
 			"outbox problems":       testOutboxProblems,

@@ -70,6 +70,9 @@ func (q queries) rejections() string {
 func (r *Relay) pendingProcesses(ctx context.Context) (names []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
+	if r.glancer.isStillEmpty(ctx) {
+		return nil, nil
+	}
 	if !r.verified {
 		if err := r.db.Verify(ctx, outboxAccess); err != nil {
 			return nil, err
@@ -79,8 +82,14 @@ func (r *Relay) pendingProcesses(ctx context.Context) (names []string, err error
 	// Read would not notice a switchover: the old server just shows no new rows.
 	err = r.db.Write(ctx, func(tx *sqldb.Tx) (err error) {
 		names, err = sqldb.Column[string](ctx, tx, r.queries.processes, maxProcesses)
-		return err
+		if err != nil {
+			return err
+		}
+		return r.glancer.learn(ctx, tx)
 	})
+	if err == nil && len(names) == 0 {
+		r.glancer.allow(r.opts.PollInterval)
+	}
 	if len(names) == maxProcesses { // unknown names must not hide the known ones
 		names = append(names, r.target.Processes()...)
 	}

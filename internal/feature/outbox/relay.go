@@ -57,6 +57,7 @@ type Relay struct {
 	metrics *Metrics
 
 	verified bool          // the table passed sqldb.Verify; owned by Run
+	glancer  glancer       // owned by Run
 	wake     chan struct{} // capacity 1: there may be new rows
 	draining sync.Map      // names of the processes that have a drain goroutine
 	// These semaphores bound the database connections. Processes whose last batch failed
@@ -67,7 +68,7 @@ type Relay struct {
 // NewRelay returns a relay from db to target.
 func NewRelay(db *sqldb.DB, target Target, opts Options, log *slog.Logger, metrics *Metrics) *Relay {
 	return &Relay{
-		db: db, queries: queriesFor(db.Dialect), target: target, opts: opts, log: log, metrics: metrics,
+		db: db, queries: queriesFor(db.Dialect), target: target, opts: opts, log: log, metrics: metrics, glancer: glancer{db: db},
 		wake: make(chan struct{}, 1), healthy: make(chan struct{}, 8), failing: make(chan struct{}, 2),
 	}
 }
