@@ -235,6 +235,32 @@ func TestAVisitReadsDeadLettersOnceAndInOrder(t *testing.T) {
 	})
 }
 
+func TestASearchByIDFetchesOnlyItsDeadLetters(t *testing.T) {
+	onEachServer(t, func(t *testing.T, f *fixture) {
+		d := f.open(steady)
+		msgs := []core.Message{{Body: []byte("no job")}, {Body: []byte(envelope(`\u0000`, ""))}}
+		for i := range 20 {
+			msgs = append(msgs, core.Message{Body: []byte(envelope(fmt.Sprint("j", i), ""))})
+		}
+		publishTo(t, d, f.binding, msgs...)
+		store := f.bury(d, len(msgs), "failed")
+		search := func(filter deadletter.Filter) (fetched, matches int) {
+			matches, err := deadops.Purge(t.Context(), store, filter, deadops.PurgeOptions{DryRun: true, Progress: func(n, _ int) { fetched = n }})
+			testenv.Must(t, err)
+			return fetched, matches
+		}
+		for _, entry := range entriesOf(t, store) {
+			if _, matches := search(deadletter.Filter{ID: entry.ID}); matches != 1 {
+				t.Errorf("%q has %d matches", entry.ID, matches)
+			}
+		}
+		// The message that is no job comes too.
+		if fetched, matches := search(deadletter.Filter{Where: deadletter.IDs{"j3", "j19", "none"}}); fetched != 3 || matches != 2 {
+			t.Errorf("%d dead letters were fetched for %d matches", fetched, matches)
+		}
+	})
+}
+
 func TestAReplayKeepsThePriorityOfTheRow(t *testing.T) {
 	onEachServer(t, func(t *testing.T, f *fixture) {
 		d := f.open(steady)

@@ -5,10 +5,13 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"strings"
+	"unicode/utf8"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/deadletter"
 	"github.com/goconsumer/consumer/internal/deadops"
+	"github.com/goconsumer/consumer/internal/engineapi/jobid"
 	"github.com/goconsumer/consumer/internal/pgsql"
 	"github.com/goconsumer/consumer/transport/postgres/internal/broker"
 	"github.com/goconsumer/consumer/transport/postgres/internal/jobtable"
@@ -19,9 +22,11 @@ const (
 	selectLastDeadLetter = `SELECT id FROM {schema}.consumer_dead_jobs WHERE queue = $1 ORDER BY id DESC LIMIT 1`
 
 	// selectDeadLetters reads the ids above $2 and up to $3. It stops at $4 rows or after $5 bytes.
+	// $6 has the wanted job ids, or is null. A row without a type has no job, and may be known by another id.
 	selectDeadLetters = `SELECT id, job_id, record FROM (
 			SELECT id, job_id, record, sum(octet_length(record)) OVER (ROWS UNBOUNDED PRECEDING) - octet_length(record) AS bytes_before
-			FROM (SELECT id, job_id, record FROM {schema}.consumer_dead_jobs WHERE queue = $1 AND id > $2 AND id <= $3 ORDER BY id LIMIT $4) page) sized
+			FROM (SELECT id, job_id, record FROM {schema}.consumer_dead_jobs WHERE queue = $1 AND id > $2 AND id <= $3
+				AND ($6::text[] IS NULL OR job_id = ANY ($6) OR job_type = '') ORDER BY id LIMIT $4) page) sized
 		WHERE bytes_before < $5`
 
 	// The subquery looks up each id by itself, even in a plan that was made for an empty table.
@@ -43,8 +48,9 @@ func New(db *broker.Database, b core.Binding) *Store {
 }
 
 var (
-	_ deadops.Mover  = (*deadLetterPage)(nil)
-	_ deadops.Seeker = (*Store)(nil)
+	_ deadops.Mover    = (*deadLetterPage)(nil)
+	_ deadops.Seeker   = (*Store)(nil)
+	_ deadops.Searcher = (*Store)(nil)
 )
 
 func (l *Store) wrap(verb string, err error) error {
@@ -59,18 +65,41 @@ func (l *Store) Count(ctx context.Context) (count int64, err error) {
 
 // Visit implements deadletter.Store.
 func (l *Store) Visit(ctx context.Context, visit func(deadletter.Page) error) error {
-	return l.visitAfter(ctx, 0, func(page *deadLetterPage) error { return visit(page) })
+	return l.Search(ctx, deadletter.Filter{}, visit)
+}
+
+// Search implements deadops.Searcher. The server applies the filter's ids.
+func (l *Store) Search(ctx context.Context, f deadletter.Filter, visit func(deadletter.Page) error) error {
+	return l.visitAfter(ctx, f, 0, func(page *deadLetterPage) error { return visit(page) })
 }
 
 // Seek implements deadops.Seeker. A position is the id of a row.
-func (l *Store) Seek(ctx context.Context, _ deadletter.Filter, from int64, visit func(*deadletter.Entry, int64) error) error {
-	return l.visitAfter(ctx, from-1, func(page *deadLetterPage) error {
+func (l *Store) Seek(ctx context.Context, f deadletter.Filter, from int64, visit func(*deadletter.Entry, int64) error) error {
+	return l.visitAfter(ctx, f, from-1, func(page *deadLetterPage) error {
 		return deadops.EachOf(page, func(e *deadletter.Entry) error { return visit(e, page.ids[e]) })
 	})
 }
 
-func (l *Store) visitAfter(ctx context.Context, after int64, visit func(*deadLetterPage) error) error {
+// wantedIDs is nil unless the column job_id has each id that f selects.
+func wantedIDs(f deadletter.Filter) []string {
+	ids, _ := f.Where.(deadletter.IDs)
+	if f.ID != "" {
+		ids = []string{f.ID}
+	}
+	// A job that cannot be read any more is known by a derived id, and its JSON has replaced invalid UTF-8.
+	mayDiffer := func(id string) bool {
+		isDerived := len(id) == len(jobid.Derive("", nil)) && strings.HasPrefix(id, "job_")
+		return isDerived || strings.ContainsRune(id, utf8.RuneError) || pgsql.Text(id) != id
+	}
+	if slices.ContainsFunc(ids, mayDiffer) {
+		return nil
+	}
+	return ids
+}
+
+func (l *Store) visitAfter(ctx context.Context, f deadletter.Filter, after int64, visit func(*deadLetterPage) error) error {
 	var last int64
+	ids := wantedIDs(f)
 	err := broker.Run(ctx, l.db.Shared, pgsql.Exec(selectLastDeadLetter, l.queue).Into(&last))
 	// Many visits end after a few entries, so the pages start small.
 	for size := 64; err == nil && after < last; size = min(4*size, broker.MaxBatch) {
@@ -87,7 +116,7 @@ func (l *Store) visitAfter(ctx context.Context, after int64, visit func(*deadLet
 			page.entries = append(page.entries, entry)
 			page.ids[entry] = after
 			return err
-		}, selectDeadLetters, l.queue, after, last, size, broker.MaxBatchBytes))
+		}, selectDeadLetters, l.queue, after, last, size, broker.MaxBatchBytes, ids))
 		if err != nil || len(page.entries) == 0 {
 			break
 		}
