@@ -35,12 +35,8 @@ func (qs *Queries) Wait(ctx context.Context, id string) (tracking.Job, error) {
 			return tracking.Job{}, err
 		case err != nil || (r.State == "" && (buffering || qs.health.writes.Down())):
 			since = time.Now()
-		case r.State == jobrecord.StateComplete:
-			return jobOf(r), nil
-		case r.State.Finished() && r.Reason == jobrecord.ReasonLost:
-			return jobOf(r), fmt.Errorf("%w: %q is lost, and %w: %s", tracking.ErrFailed, id, tracking.ErrOutcomeUnknown, r.Error)
 		case r.State.Finished():
-			return jobOf(r), fmt.Errorf("%w: %q is %s: %s", tracking.ErrFailed, id, r.State, cmp.Or(r.Error, r.Reason))
+			return jobOf(r), failureOf(id, r)
 		case r.Removed || (r.State == "" && asked.Sub(since) > unknownJobGrace):
 			return tracking.Job{}, notFound(id)
 		}
@@ -48,6 +44,41 @@ func (qs *Queries) Wait(ctx context.Context, id string) (tracking.Job, error) {
 			return tracking.Job{}, fmt.Errorf("wait for job %q: %w", id, errors.Join(context.Cause(ctx), err))
 		}
 	}
+}
+
+// failureOf returns the error of Wait for a finished job.
+func failureOf(id string, r *jobrecord.Record) error {
+	switch {
+	case r.State == jobrecord.StateComplete:
+		return nil
+	case r.Reason == jobrecord.ReasonLost:
+		return fmt.Errorf("%w: %q is lost, and %w: %s", tracking.ErrFailed, id, tracking.ErrOutcomeUnknown, r.Error)
+	}
+	return fmt.Errorf("%w: %q is %s: %s", tracking.ErrFailed, id, r.State, cmp.Or(r.Error, r.Reason))
+}
+
+// EachFinished reads many jobs at once, and passes on the results of Wait for those that have one finished record.
+func (qs *Queries) EachFinished(ctx context.Context, ids []string, visit func(tracking.Job, error)) error {
+	if err := qs.recorder.Flush(ctx); err != nil { // an earlier publish's outcome must not count
+		return err
+	}
+	w := &selector{queries: qs, query: tracking.Query{Process: qs.scope}}
+	for part := range slices.Chunk(distinct(ids), loadBatch(&qs.options)) {
+		keys, _, err := w.keysOf(ctx, part)
+		if err != nil {
+			return err
+		}
+		records, err := qs.store.loadKeys(ctx, keys)
+		if err != nil {
+			return err
+		}
+		for _, r := range records {
+			if r.State.Finished() {
+				visit(jobOf(r), failureOf(r.ID, r))
+			}
+		}
+	}
+	return nil
 }
 
 // awaited returns the record that Wait follows, which is empty while there is none. The first
