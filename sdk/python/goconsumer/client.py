@@ -6,11 +6,12 @@ import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing
 from datetime import datetime
-from http.client import HTTPConnection, HTTPException, HTTPSConnection
+from http.client import HTTPException
 from socket import gaierror
 from typing import Any
 from urllib.parse import quote, urlencode, urlsplit
 
+from ._http import connect
 from ._json import encode
 from ._user_token import user_token
 from .errors import (
@@ -265,14 +266,13 @@ class Client:
     def _request(self, method: str, path: str, body: object = None) -> dict[str, Any]:
         data = None if body is None else encode(body)
         target = f"{self._url.path.rstrip('/')}/api/v1{path}"
-        connect = HTTPSConnection if self._url.scheme == "https" else HTTPConnection
         slow = method == "POST" and path.startswith("/workflows")
         timeout = _WORKFLOW_CHANGE_TIMEOUT_S if slow else _REQUEST_TIMEOUT_S
         headers = {"Content-Type": "application/json"}
         if token := self._token or user_token(self._url.hostname or ""):
             headers["Authorization"] = f"Bearer {token}"
         try:
-            with closing(connect(self._url.netloc, timeout=timeout)) as http:
+            with closing(connect(self._url, timeout)) as http:
                 try:
                     http.request(method, target, data, headers)
                 except (BrokenPipeError, ConnectionResetError):
