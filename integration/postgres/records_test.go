@@ -204,6 +204,24 @@ func TestEveryOperationOnAnIDFindsAnInsertedJob(t *testing.T) {
 	})
 }
 
+func TestManyIDsAreFoundAmongTheInsertedJobsInOnePass(t *testing.T) {
+	each(t, func(t *testing.T, l lab) {
+		var ids []string
+		for i := range 40 {
+			ids = append(ids, fmt.Sprint("job-", i))
+			l.insert(keyed(ids[i], ""), time.Hour)
+		}
+		report, err := l.client().CancelJobs(t.Context(), tracking.Selection{IDs: ids[1:]}, tracking.ActionOptions{})
+		if report.Done != len(ids)-1 || err != nil {
+			t.Errorf("%+v: %v", report, err)
+		}
+		// One pass records all jobs, whereas a search for each id would pass over this one.
+		if l.DB.IsEmpty("consumer_tracking_records WHERE id = 'job-0' AND state = 'delayed'") {
+			t.Error("the job that is not named has no record")
+		}
+	})
+}
+
 func TestAFilterFindsAnInsertedJobWithNoHostRunning(t *testing.T) {
 	each(t, func(t *testing.T, l lab) {
 		l.insert(keyed("due", ""), 0)

@@ -57,6 +57,9 @@ func finishing(ctx context.Context) (context.Context, context.CancelFunc) {
 	return wait.WithGrace(ctx, batchGrace, math.MaxInt64)
 }
 
+// maxReviewedIDs is how many ids are looked for one by one among the inserted jobs, which takes several statements for each.
+const maxReviewedIDs = 16
+
 // errLimit ends a selection at ActionOptions.Limit.
 var errLimit = errors.New("the limit is reached")
 
@@ -89,10 +92,12 @@ func (j *Jobs) Apply(ctx context.Context, action Action, s tracking.Selection, o
 		allowed := strings.Join(StateLabels(action.states()), ", ")
 		return tracking.ActionReport{}, host.Errorf(tracking.ErrInvalid, "%s does not apply to %s jobs, only to %s", action, q.State.Label(), allowed)
 	}
-	j.deps.Inserts.ReviewJobs(ctx, j.Tracker, s.Process, s.IDs...)
 	selectsWaiting := slices.Contains([]tracking.State{"", tracking.StateInactive, tracking.StateDelayed}, q.State)
-	if s.IDs == nil && selectsWaiting && action != ActionRetry {
+	mayMatchInserted := s.IDs == nil && selectsWaiting && action != ActionRetry
+	if mayMatchInserted || len(s.IDs) > maxReviewedIDs {
 		j.deps.Inserts.ReviewAll(ctx, j.Tracker, s.Process)
+	} else {
+		j.deps.Inserts.ReviewJobs(ctx, j.Tracker, s.Process, s.IDs...)
 	}
 	if selectsWaiting && action != ActionRetry {
 		if err := j.recordUnseen(ctx, s.Process, s.IDs...); err != nil {
