@@ -16,12 +16,13 @@ import (
 
 // Queries read the records. They first flush the recorder, so a program sees its own publishes and outcomes.
 type Queries struct {
-	store    entryStore
-	options  tracking.Options
-	host     jobrecord.Host
-	health   *health
-	recorder *Recorder
-	indexer  *indexer // nil if no field is indexed
+	store     entryStore
+	options   tracking.Options
+	host      jobrecord.Host
+	health    *health
+	recorder  *Recorder
+	indexer   *indexer // nil if no field is indexed
+	longWaits *longWaits
 	// These end at the first Tracker.Drain, and at Tracker.Close.
 	drained, closed context.Context
 

@@ -65,7 +65,7 @@ func New(backend tracking.Store, options tracking.Options, host jobrecord.Host) 
 	drained, markDrained := context.WithCancel(closed)
 	queries := &Queries{
 		store: store, options: options, host: host, health: health, recorder: recorder, indexer: indexer,
-		drained: drained, closed: closed,
+		longWaits: &longWaits{store: store, closed: closed}, drained: drained, closed: closed,
 	}
 	actions := &Actions{store: store, options: options, rules: rules, host: host, recorder: recorder}
 
