@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -26,6 +27,8 @@ type Codec struct {
 	pos     int
 	out     []byte
 	corrupt bool
+	// longTexts are the texts that Repeatable has written or read in full.
+	longTexts []string
 }
 
 // Encode appends a value to dst.
@@ -135,6 +138,29 @@ func Texts[T ~string | json.RawMessage](c *Codec, fields ...*T) {
 		} else {
 			c.out = append(c.out, *field...)
 		}
+	}
+}
+
+// minLongText keeps Repeatable from searching for texts whose copies cost little.
+const minLongText = 32
+
+// Repeatable is Texts for a text that may recur in a value. A repeat of the nth long text is only the length -n.
+func Repeatable(c *Codec, field *string) {
+	if c.reading {
+		start := c.pos
+		earlier := -c.readVarint()
+		if earlier > 0 && earlier <= int64(len(c.longTexts)) {
+			*field = c.longTexts[earlier-1]
+			return
+		}
+		c.pos = start
+	} else if i := slices.Index(c.longTexts, *field); i >= 0 {
+		c.writeVarint(-int64(i + 1))
+		return
+	}
+	Texts(c, field)
+	if len(*field) >= minLongText {
+		c.longTexts = append(c.longTexts, *field)
 	}
 }
 

@@ -6,8 +6,7 @@ import (
 	"github.com/goconsumer/consumer/internal/base/codec"
 )
 
-// An entry or marker is a base layout followed by an extension. Hosts that know only the base
-// ignore the extension and drop it when they write, so both kinds can share a store.
+// An entry or marker is a base layout followed by an extension, which the first releases have not stored.
 
 // Encoded is the Source of a store that keeps bytes. An unknown id has "", and so have all if it is nil.
 type Encoded []string
@@ -80,7 +79,9 @@ func RecordLayout(c *codec.Codec, r *Record) {
 	r.SeqOffset = c.Written()
 	codec.Ints(c, &r.Seq, &r.Revision, &r.Progress.Done, &r.Progress.Total)
 	codec.Ints(c, &r.Attempt, &r.MaxAttempts, &r.Progress.Percent, &r.Step, (*int)(&r.Priority))
-	codec.Texts(c, &r.Process, &r.Type, (*string)(&r.State), &r.Error, &r.Reason)
+	codec.Texts(c, &r.Process, &r.Type, (*string)(&r.State))
+	codec.Repeatable(c, &r.Error)
+	codec.Texts(c, &r.Reason)
 	codec.Texts(c, &r.Result, &r.Progress.Data, &r.EarlierResult)
 	codec.Times(c, &r.CreatedAt, &r.UpdatedAt, &r.RunAt, &r.StartedAt, &r.FailedAt, &r.FinishedAt)
 	codec.Times(c, &r.StepAt, &r.Due, &r.MarkerUntil, &r.LockedUntil)
@@ -89,7 +90,8 @@ func RecordLayout(c *codec.Codec, r *Record) {
 	codec.Items(c, &r.Outstanding, func(c *codec.Codec, revision *int64) { codec.Ints(c, revision) })
 	codec.Items(c, &r.Attempts, func(c *codec.Codec, a *Attempt) {
 		codec.Ints(c, &a.Number, &a.Version)
-		codec.Texts(c, &a.Worker, (*string)(&a.Outcome), &a.Error)
+		codec.Texts(c, &a.Worker, (*string)(&a.Outcome))
+		codec.Repeatable(c, &a.Error)
 		codec.Times(c, &a.StartedAt, &a.FinishedAt)
 	})
 }

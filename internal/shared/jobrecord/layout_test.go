@@ -3,6 +3,7 @@ package jobrecord
 import (
 	"errors"
 	"reflect"
+	"strings"
 	"testing"
 	"time"
 
@@ -44,7 +45,47 @@ func TestCancellationWithoutAPublishListCoversLowerRevisions(t *testing.T) {
 	wantEqual(t, "base layout", string(n.Encode()[:len(recordV1)]), recordV1)
 }
 
+// withErrors returns recordV1 with other texts, in their stored form, for the errors of the record and of its attempt.
+func withErrors(ofRecord, ofAttempt string) string {
+	return strings.NewReplacer("\x02e\x02r", ofRecord+"\x02r", "\x02e\x08\x0c", ofAttempt+"\x08\x0c").Replace(recordV1)
+}
+
+const longError = "connect to the warehouse: timeout"
+
+func TestBothFormsOfARepeatedErrorAreRead(t *testing.T) {
+	t.Parallel()
+	const whole, first, second = "\x42" + longError, "\x01", "\x03"
+	for _, stored := range []string{withErrors(whole, whole), withErrors(whole, first)} {
+		n, err := Decode("j", stored)
+		testenv.Must(t, err)
+		wantEqual(t, "errors", []string{n.First().Error, n.First().Attempts[0].Error}, []string{longError, longError})
+	}
+	for _, damaged := range []string{withErrors(whole, second), withErrors(first, whole)} {
+		_, err := Decode("j", damaged)
+		wantEqual(t, "a repeat of no text is unreadable", errors.Is(err, codec.ErrUnreadable), true)
+	}
+}
+
+func TestAnEntryHasOneCopyOfEachError(t *testing.T) {
+	t.Parallel()
+	n, err := Decode("j", recordV1)
+	testenv.Must(t, err)
+	texts := []string{longError + " in one place", "", longError + " in another", "short"}
+	r := n.First()
+	r.Error = texts[0]
+	r.Attempts = nil
+	for i := range maxAttempts {
+		r.Attempts = append(r.Attempts, Attempt{Number: i + 1, Error: texts[i%len(texts)]})
+	}
+	encoded := string(n.Encode())
+	wantEqual(t, "copies", strings.Count(encoded, longError), 2)
+	read, err := Decode("j", encoded)
+	testenv.Must(t, err)
+	wantEqual(t, "record", read.First().Summary, r.Summary)
+}
+
 func FuzzEntryRoundTrip(f *testing.F) {
+	f.Add(withErrors("\x42"+longError, "\x01"))
 	f.Add(recordV1)
 	f.Add(recordV1 + "\x00\x00\x00\x00" + "\x02\x02" + recordV1[1:] + "\x00\x00\x00\x00")
 	f.Fuzz(func(t *testing.T, data string) {

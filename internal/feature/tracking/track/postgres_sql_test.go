@@ -21,6 +21,29 @@ import (
 	"github.com/goconsumer/consumer/tracking"
 )
 
+// The column attempts has each error, for readers in SQL. The server's compression stores a repeat as a reference.
+func testRepeatedErrorTakesLittleSpace(t *testing.T, db database) {
+	f := withoutLoops(t, tracking.NewPostgresStore(db), tracking.Options{})
+	var trace string
+	for len(trace) < maxTextBytes {
+		trace += fmt.Sprintf("\tat %x (%x.js)\n", rand.Uint64(), rand.Uint64())
+	}
+	trace = trace[:maxTextBytes]
+	job := newJob("a", "t", "{}")
+	for job.Attempt = 1; job.Attempt <= 25; job.Attempt++ {
+		u := f.runUpdate("p", job, core.OutcomeRequeued)
+		u.Attempt.Error = trace
+		testenv.Must(t, f.buffer.write(f.ctx, []*update{u}))
+	}
+	const selectAttempts = "SELECT count(*)::text FROM {schema}.consumer_tracking_records, json_array_elements(attempts) a WHERE a ->> 'error' = error"
+	equal(t, "attempts with the error", db.column(t, selectAttempts), []string{"25"})
+	size, err := strconv.Atoi(db.column(t, "SELECT pg_column_size(attempts)::text FROM {schema}.consumer_tracking_records")[0])
+	testenv.Must(t, err)
+	if size > 2*maxTextBytes {
+		t.Errorf("25 attempts take %d bytes, which is more than two copies of their error", size)
+	}
+}
+
 func testJobsCanBeReadWithSQL(t *testing.T, db database) {
 	f := withoutLoops(t, tracking.NewPostgresStore(db), tracking.Options{})
 	job := f.enqueue("orders", f.order("order-7", "4711"))

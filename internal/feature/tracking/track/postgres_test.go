@@ -108,6 +108,7 @@ func TestPostgresStore(t *testing.T) {
 				"LateCommitIsNotMissed":            testLateCommitIsNotMissed,
 				"ColumnsAreTheTruth":               testColumnsAreTheTruth,
 				"ValuesKeepTheirBytes":             testValuesKeepTheirBytes,
+				"RepeatedErrorTakesLittleSpace":    testRepeatedErrorTakesLittleSpace,
 				"CountsFollowSQL":                  testCountsFollowSQL,
 				"SearchAgreesWithTheMemoryStore":   testSearchAgreesWithTheMemoryStore,
 				"SearchRunsInFewStatements":        testSearchRunsInFewStatements,
