@@ -114,3 +114,21 @@ func TestUncommittedJobsMakeRoomForOthers(t *testing.T) {
 		}
 	})
 }
+
+func TestABatchWritesFewLargeJobs(t *testing.T) {
+	t.Parallel()
+	large := &Delivery{Body: make([]byte, flow.MaxSettleBytes/2)}
+	var s settler
+	for _, verdict := range []Verdict{
+		VerdictDone, VerdictRetry, VerdictDone, VerdictDead, VerdictRelease, VerdictRelease,
+		VerdictDefer, VerdictDead,
+		VerdictDead, VerdictDone,
+	} {
+		s.pending = append(s.pending, &task{delivery: large, decision: Decision{Verdict: verdict}})
+	}
+	for _, want := range []int{6, 2, 2, 0} {
+		if got := len(s.take(&s.pending)); got != want {
+			t.Fatalf("a batch has %d jobs, want %d", got, want)
+		}
+	}
+}

@@ -125,11 +125,28 @@ func (s *settler) take(queue *[]*task) []*task {
 	defer s.mu.Unlock()
 	batch := *queue
 	*queue = nil
-	if len(batch) > flow.MaxSettleBatch {
-		*queue = batch[flow.MaxSettleBatch:]
-		batch = batch[:flow.MaxSettleBatch]
+	n := batchLen(batch)
+	if n < len(batch) {
+		*queue = slices.Clone(batch[n:]) // The old array would keep the settled jobs in memory.
 	}
-	return batch
+	return batch[:n]
+}
+
+// batchLen returns how many of the first tasks make a batch. The jobs that are written anew are encoded together,
+// and a driver copies them again, so their bytes are limited too.
+func batchLen(tasks []*task) int {
+	tasks = tasks[:min(len(tasks), flow.MaxSettleBatch)]
+	written := 0
+	for i, t := range tasks {
+		if t.decision.Verdict == VerdictDone || t.decision.Verdict == VerdictRelease || t.inDeadSink {
+			continue
+		}
+		if written >= flow.MaxSettleBytes {
+			return i
+		}
+		written += t.size()
+	}
+	return len(tasks)
 }
 
 // dropDisowned finishes the tasks that the source has lost or replaced, and returns the others.
@@ -216,7 +233,7 @@ func (s *settler) settlement(t *task) Settlement {
 		next, hasNewCheckpoint := t.withCheckpoint(d.Next)
 		// A broker that retries in place gets a body only where it must change.
 		if !s.caps.InPlace || d.Verdict == VerdictDefer || t.restoreBody != nil || t.recoveries > 0 || hasNewCheckpoint {
-			out.Next = next.Append(make([]byte, 0, len(t.delivery.Body)+64))
+			out.Next = next.Append(nil)
 		}
 	case VerdictRelease:
 		t.describeRelease(&out)

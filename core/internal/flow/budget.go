@@ -32,6 +32,8 @@ const (
 const (
 	// MaxSettleBatch bounds one Settle call.
 	MaxSettleBatch = 512
+	// MaxSettleBytes is the size of a call's retries and dead letters from which it takes no further one.
+	MaxSettleBytes = 8 << 20
 	// StallTicks is how many ticks a job waits for a slot before it is requeued.
 	StallTicks = 3
 )
