@@ -135,7 +135,7 @@ func (item *settlement) requeues() bool {
 	return item.Verdict != core.VerdictDone && item.Verdict != core.VerdictDead
 }
 
-// apply runs the transaction. It takes one round trip, unless it skips locked rows or limits dead letters.
+// apply runs the transaction. It takes one round trip, unless it skips locked rows, limits dead letters or has large ones.
 func (s *Source) apply(ctx context.Context, items []*settlement, skipLocked bool) error {
 	tx := pgsql.Begin(s.db.Work)
 	defer tx.Close()
@@ -163,7 +163,10 @@ func (s *Source) apply(ctx context.Context, items []*settlement, skipLocked bool
 		case core.VerdictDone:
 			finished = append(finished, item)
 		case core.VerdictDead:
-			tx.Queue(pgsql.Exec(releaseFinished, item.row.ID, item.row.Claim), deadLetterStatement(item))
+			err = queueDeadLetter(ctx, tx, item)
+			if err != nil {
+				return err
+			}
 		default:
 			tx.Queue(s.statementFor(item))
 			requeued = requeued || item.requeues()

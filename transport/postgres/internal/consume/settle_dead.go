@@ -10,17 +10,30 @@ import (
 	"github.com/goconsumer/consumer/transport/postgres/internal/jobtable"
 )
 
-const MoveToDeadLetters = `WITH job AS (DELETE FROM {schema}.consumer_jobs WHERE id = $1 AND claim = $2 AND owner <> 0 AND NOT finished RETURNING queue)
+// takeDeadJob lacks the value of the column record, and the FROM clause.
+const takeDeadJob = `WITH job AS (DELETE FROM {schema}.consumer_jobs WHERE id = $1 AND claim = $2 AND owner <> 0 AND NOT finished RETURNING queue, body)
 		INSERT INTO {schema}.consumer_dead_jobs (job_row, claim, queue, job_id, job_type, reason, error, record)
-		SELECT $1, $2, queue, $3, $4, $5, $6, $7 FROM job`
+		SELECT $1, $2, queue, $3, $4, $5, $6, `
 
-func deadLetterStatement(item *settlement) pgsql.Statement {
+const MoveToDeadLetters = takeDeadJob + `$7 FROM job`
+
+func queueDeadLetter(ctx context.Context, tx *pgsql.Tx, item *settlement) error {
+	position, err := findLargePayload(ctx, tx, item)
+	if err != nil {
+		return err
+	}
 	record := *item.Dead
 	prioritized := jobtable.WithPriority(record.Job, item.row.Level)
 	if prioritized != nil {
 		record.Job = prioritized
 	}
-	return broker.Counted(&item.changed, MoveToDeadLetters, append([]any{item.row.ID, item.row.Claim}, deadtable.Columns(&record, item.row.JobID())...)...)
+	tx.Queue(pgsql.Exec(releaseFinished, item.row.ID, item.row.Claim))
+	if position > 0 {
+		tx.Queue(largeDeadLetterStatement(item, record, position))
+		return nil
+	}
+	tx.Queue(broker.Counted(&item.changed, MoveToDeadLetters, append([]any{item.row.ID, item.row.Claim}, deadtable.Columns(&record, item.row.JobID())...)...))
+	return nil
 }
 
 // reserveDeadLetters refuses the items whose dead letters have no room.
