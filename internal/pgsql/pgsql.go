@@ -43,6 +43,8 @@ type Statement struct {
 	// Once keeps the connection from preparing the statement. Set it unless the program has only a
 	// bounded number of such texts.
 	Once bool
+	// DeadRows is the number of rows that it is meant to update or delete. A pool that counts many vacuums the tables.
+	DeadRows int
 
 	// lockWait is set by LimitLockWait.
 	lockWait time.Duration

@@ -41,6 +41,7 @@ func (c *conn) Send(ctx context.Context, statements []pgsql.Statement) error {
 		batch := &pgx.Batch{QueuedQueries: make([]*pgx.QueuedQuery, 0, len(statements))}
 		for _, statement := range statements {
 			readResult(r, batch.Queue(c.db.textOf(statement), statement.Args...), statement)
+			c.db.noteDeadRows(statement.DeadRows)
 		}
 		return c.pooled.SendBatch(r.ctx, batch).Close
 	})

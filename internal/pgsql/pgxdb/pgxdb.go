@@ -44,6 +44,7 @@ type source struct {
 	open  context.Context
 	close context.CancelFunc
 
+	vacuumer   vacuumer
 	needsShare atomic.Bool
 	// direct is the latest result of IsDirect.
 	direct atomic.Bool

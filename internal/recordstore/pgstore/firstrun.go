@@ -66,7 +66,7 @@ func firstRunsStatement(runs []recordstore.FirstRun, now time.Time) pgsql.Statem
 	}
 	// All writers lock rows in one order.
 	slices.SortFunc(order, func(a, b int32) int { return cmp.Compare(runs[a].ID, runs[b].ID) })
-	return firstRuns.Exec(now, order,
+	statement := firstRuns.Exec(now, order,
 		arrayOf(runs, order, func(r *run) string { return pgrecord.Name(r.ID) }),
 		arrayOf(runs, order, func(r *run) string { return pgrecord.Name(r.Process) }),
 		arrayOf(runs, order, func(r *run) string { return pgrecord.Name(r.Type) }),
@@ -83,6 +83,8 @@ func firstRunsStatement(runs []recordstore.FirstRun, now time.Time) pgsql.Statem
 		arrayOf(runs, order, func(r *run) int64 { return max(r.FinishedAt.Sub(r.StartedAt), 0).Microseconds() }),
 		arrayOf(runs, order, func(r *run) string { return pgrecord.AddressColumn(r.Address) }),
 	)
+	statement.DeadRows = len(order)
+	return statement
 }
 
 func arrayOf[T any](runs []recordstore.FirstRun, order []int32, value func(*recordstore.FirstRun) T) []T {

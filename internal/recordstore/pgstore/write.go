@@ -157,7 +157,9 @@ func (w *write) add(entry int32, rows []pgrecord.Row, read version) {
 
 func (w *write) statements() (statements []pgsql.Statement) {
 	if len(w.updated.rows) > 0 {
-		statements = append(statements, updateFirsts.Of(w.updated.rows, w.updated.entries, w.updated.ctids, w.updated.versions).Into(&w.conflicts))
+		update := updateFirsts.Of(w.updated.rows, w.updated.entries, w.updated.ctids, w.updated.versions)
+		update.DeadRows = len(w.updated.rows)
+		statements = append(statements, update.Into(&w.conflicts))
 	}
 	if len(w.inserted.rows) > 0 {
 		statements = append(statements, insertFirsts.Of(w.inserted.rows, w.inserted.entries).Into(&w.conflicts))

@@ -220,6 +220,7 @@ func deleteStatement(items []*settlement) pgsql.Statement {
 	var finished bool
 	columns := []any{&deleted.id, &deleted.claim, &finished}
 	statement := DeleteDone.Exec(lease.KeysOf(rowsOf(items)))
+	statement.DeadRows = len(items)
 	statement.Each = func(row pgsql.Row) error {
 		err := row.Scan(columns...)
 		if err == nil {
