@@ -40,18 +40,16 @@ func (qs *Queries) Wait(ctx context.Context, id string) (tracking.Job, error) {
 		case r.Removed || (r.State == "" && asked.Sub(since) > unknownJobGrace):
 			return tracking.Job{}, notFound(id)
 		}
-		if !qs.pause(ctx, pauses.Step(polls), id, key) {
+		var goesOn bool
+		if pause := pauses.Step(polls); pause < watchInterval || key == "" {
+			goesOn = wait.Sleep(ctx, pause)
+		} else {
+			goesOn = qs.longWaits.sleep(ctx, id, key)
+		}
+		if !goesOn {
 			return tracking.Job{}, fmt.Errorf("wait for job %q: %w", id, errors.Join(context.Cause(ctx), err))
 		}
 	}
-}
-
-// pause separates two reads of Wait. key is empty while the job has no record.
-func (qs *Queries) pause(ctx context.Context, length time.Duration, id, key string) bool {
-	if length < watchInterval || key == "" {
-		return wait.Sleep(ctx, length)
-	}
-	return qs.longWaits.sleep(ctx, id, key)
 }
 
 // failureOf returns the error of Wait for a finished job.
