@@ -48,7 +48,7 @@ func TestRestoredJobsRunWhileTheQueueStaysBusy(t *testing.T) {
 
 func TestAnIdleWorkerFindsAJobWithoutANotification(t *testing.T) {
 	onEachServer(t, func(t *testing.T, f *fixture) {
-		f.begin().insert("uncommitted") // takes the lock for notifying
+		f.exec("DROP TRIGGER consumer_jobs_notify ON {schema}.consumer_jobs")
 		w := f.worker(f.open(steady))
 		d := w.receiveWhenIdle(func() { f.insert("now()", "unannounced") })
 		checkNames(t, []*core.Delivery{d}, "unannounced")
@@ -85,7 +85,7 @@ func TestNothingListensBehindAPooler(t *testing.T) {
 	})
 }
 
-func TestOnlyOneOfOverlappingProducersNotifies(t *testing.T) {
+func TestOnlyATransactionThatIsCommittingKeepsOthersFromNotifying(t *testing.T) {
 	onServers(t, directKinds, func(t *testing.T, f *fixture) {
 		config, _, err := pgxdb.ParseURL(f.url)
 		testenv.Must(t, err)
@@ -94,27 +94,35 @@ func TestOnlyOneOfOverlappingProducersNotifies(t *testing.T) {
 		closeAtEnd(t, listener)
 		_, err = listener.Exec(t.Context(), "LISTEN consumer_jobs")
 		testenv.Must(t, err)
-		producers := []openTx{f.begin(), f.begin(), f.begin()}
-		for _, tx := range producers {
-			tx.insert("one")
-			tx.insert("two")
-		}
-		for _, tx := range slices.Backward(producers) { // none waits for the first
-			tx.commit()
-		}
-		end := f.binding.Queue + " end"
-		f.exec("SELECT pg_notify('consumer_jobs', $1)", end)
-		notifications := 0
-		for payload := ""; payload != end; {
-			n, err := listener.WaitForNotification(t.Context())
-			testenv.Must(t, err)
-			payload = n.Payload
-			if payload == f.binding.Queue {
-				notifications++
+		notificationsOfThree := func() (count int) {
+			producers := []openTx{f.begin(), f.begin(), f.begin()}
+			for _, tx := range producers {
+				tx.insert("one")
+				tx.insert("two")
 			}
+			for _, tx := range slices.Backward(producers) { // none waits for the first
+				tx.commit()
+			}
+			end := f.binding.Queue + " end"
+			f.exec("SELECT pg_notify('consumer_jobs', $1)", end)
+			for payload := ""; payload != end; {
+				n, err := listener.WaitForNotification(t.Context())
+				testenv.Must(t, err)
+				payload = n.Payload
+				if payload == f.binding.Queue {
+					count++
+				}
+			}
+			return count
 		}
-		if notifications != 1 {
-			t.Errorf("3 overlapping transactions sent %d notifications, want 1", notifications)
+		long := f.begin()
+		long.insert("uncommitted")
+		if n := notificationsOfThree(); n != 3 {
+			t.Errorf("beside an open transaction, 3 others sent %d notifications", n)
+		}
+		long.exec("SET CONSTRAINTS ALL IMMEDIATE") // This is the first step of a commit.
+		if n := notificationsOfThree(); n != 0 {
+			t.Errorf("beside a commit, 3 other transactions sent %d notifications", n)
 		}
 	})
 }

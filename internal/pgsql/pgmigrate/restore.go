@@ -5,11 +5,15 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/goconsumer/consumer/internal/pgsql"
 )
 
 var definesRoutine = regexp.MustCompile(`(?m)^CREATE OR REPLACE (?:FUNCTION|TRIGGER) \w+`)
+
+// defersNotifier is part of the statement that replaces the first form of that trigger.
+const defersNotifier = "CREATE CONSTRAINT TRIGGER consumer_jobs_notify"
 
 // selectRoutines lists the functions and triggers of the schema $1, or else of the search path, as definesRoutine matches them.
 const selectRoutines = `WITH schemas AS (
@@ -22,13 +26,15 @@ const selectRoutines = `WITH schemas AS (
 // missingRoutines returns the statements that define the other functions and triggers. A later one may replace an earlier one.
 func missingRoutines(existing []string) (statements []string) {
 	// An application that uses two-phase commit drops this trigger on purpose. An accident takes its function too.
-	if slices.Contains(existing, "CREATE OR REPLACE FUNCTION consumer_jobs_notify") {
+	hasNotifier := slices.Contains(existing, "CREATE OR REPLACE FUNCTION consumer_jobs_notify")
+	if hasNotifier {
 		existing = append(slices.Clip(existing), "CREATE OR REPLACE TRIGGER consumer_jobs_notify")
 	}
 	for _, migration := range pgsql.Migrations() {
 		for _, statement := range migration.Statements() {
 			head := definesRoutine.FindString(statement)
-			if head != "" && !slices.Contains(existing, head) {
+			isMissing := head != "" && !slices.Contains(existing, head)
+			if isMissing || (!hasNotifier && strings.Contains(statement, defersNotifier)) {
 				statements = append(statements, statement)
 			}
 		}

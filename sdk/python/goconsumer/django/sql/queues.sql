@@ -459,6 +459,53 @@ $migration$;
 END
 $consumer$;
 
+-- 017_queues_notify
+DO $consumer$
+DECLARE
+    usual_path text := current_setting('search_path');
+    usual_timeout text := current_setting('lock_timeout');
+    deadline timestamptz;
+BEGIN
+    PERFORM pg_advisory_xact_lock(hashtextextended('consumer_transport_migrations', 0));
+    PERFORM set_config('lock_timeout', '2s', true);
+    deadline := clock_timestamp() + interval '60s';
+    WHILE NOT EXISTS (SELECT FROM consumer_transport_migrations WHERE name = '017_queues_notify') LOOP
+        BEGIN
+            EXECUTE $migration$
+-- Sends the notification at the commit instead of the insert, once for each queue. A transaction then has the lock for
+-- notifying only while it commits, so a long one keeps no other from notifying. A trigger that was dropped or disabled stays so.
+DO $$
+DECLARE
+    notifying regclass;
+BEGIN
+    FOR notifying IN SELECT tgrelid FROM pg_trigger WHERE tgname = 'consumer_jobs_notify' AND NOT tgdeferrable AND tgenabled <> 'D'
+        AND tgrelid IN ('consumer_jobs'::regclass, 'consumer_job_requests'::regclass)
+    LOOP
+        EXECUTE format('DROP TRIGGER consumer_jobs_notify ON %s', notifying);
+        EXECUTE format($trigger$
+            CREATE CONSTRAINT TRIGGER consumer_jobs_notify AFTER INSERT ON %s INITIALLY DEFERRED FOR EACH ROW
+            WHEN (CASE WHEN NEW.queue = current_setting('consumer.notifies', true) THEN false
+                ELSE set_config('consumer.notifies', NEW.queue, true) IS NOT NULL END)
+            EXECUTE FUNCTION consumer_jobs_notify()$trigger$, notifying);
+    END LOOP;
+END
+$$;
+
+INSERT INTO consumer_transport_migrations (name) SELECT unnest(ARRAY['017_queues_notify']) WHERE true ON CONFLICT DO NOTHING
+$migration$;
+            EXIT;
+        EXCEPTION WHEN lock_not_available THEN
+            IF clock_timestamp() > deadline THEN
+                RAISE;
+            END IF;
+            PERFORM pg_sleep_for('8s');
+        END;
+    END LOOP;
+    PERFORM set_config('lock_timeout', usual_timeout, true);
+    PERFORM set_config('search_path', usual_path, true);
+END
+$consumer$;
+
 -- 002_state_limits
 DO $consumer$
 DECLARE
