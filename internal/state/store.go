@@ -100,7 +100,7 @@ type common struct {
 	keeper  *keeper.Keeper
 	grace   *grace
 	writer  *writer.Writer
-	empty   emptyTables
+	poll    frequentPoll
 	// isSilent means that the latest call of any of the stores got no answer.
 	isSilent atomic.Bool
 }

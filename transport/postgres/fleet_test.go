@@ -103,7 +103,7 @@ func TestAWorkerThatMeetsABurstCallsTheOthers(t *testing.T) {
 		f.addSilentWorkers(10)
 		var isListening, isCalled atomic.Bool
 		inBackground(t, func(ctx context.Context) {
-			_ = f.db.Listen(ctx, "consumer_jobs", func() { isListening.Store(true) }, func(payload string) {
+			_ = f.db.Listen(ctx, "consumer_jobs", func() { isListening.Store(true) }, func(payload string, _ bool) {
 				isCalled.CompareAndSwap(false, payload == "\x01"+f.binding.Queue)
 			})
 		})

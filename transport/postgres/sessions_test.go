@@ -160,7 +160,7 @@ func TestAListenerThatReadsNothingIsEnded(t *testing.T) {
 		frozen := f.openSilent(f.url, steady)
 		started := make(chan struct{})
 		inBackground(t, func(ctx context.Context) {
-			_ = dbOf(frozen.Driver).Work.Listen(ctx, "flood", func() { close(started) }, func(string) {})
+			_ = dbOf(frozen.Driver).Work.Listen(ctx, "flood", func() { close(started) }, func(string, bool) {})
 		})
 		await(t, "it listens", isClosed(started))
 		frozen.proxy.Vanish()

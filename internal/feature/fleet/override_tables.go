@@ -46,6 +46,7 @@ func advanceRevision(tx *table.Tx, after time.Time) time.Time {
 	candidates := []time.Time{tx.Now(), after.Add(time.Microsecond), row.ChangedAt.Add(time.Microsecond)}
 	row.ChangedAt = slices.MaxFunc(candidates, time.Time.Compare)
 	revisionRows.Put(tx, row)
+	tx.Announce()
 	return row.ChangedAt
 }
 
@@ -65,8 +66,7 @@ func (s tables) readRevision(ctx context.Context) (string, error) {
 	if !s.HasSQL() {
 		return state.Query(ctx, s.Store, revisionIn)
 	}
-	var changedAt *time.Time
-	err := s.PollValue(ctx, "SELECT changed_at FROM {schema}.consumer_override_revision WHERE name = '"+onlyRow+"'", &changedAt)
+	changedAt, err := s.PollTime(ctx, "SELECT changed_at FROM {schema}.consumer_override_revision WHERE name = '"+onlyRow+"'")
 	if err != nil || changedAt == nil {
 		return "", err
 	}

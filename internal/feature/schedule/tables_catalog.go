@@ -171,7 +171,7 @@ func (t tables) changeDefinition(ctx context.Context, name string, shards []stri
 func (t tables) save(ctx context.Context, r revision) error {
 	return t.changeDefinition(ctx, r.name, []string{r.oldShard, r.shard}, func(tx *table.Tx) error {
 		row, exists := progressRows.Get(tx, progressRow{Name: r.name})
-		all, _ := catalogRows.Get(tx, catalogRow{})
+		all, hasCatalog := catalogRows.Get(tx, catalogRow{})
 		_, hasShard := shardRows.Get(tx, shardRow{Shard: r.shard})
 		switch {
 		case row.Revision == r.id: // the call is resent, and its revision is already stored
@@ -186,6 +186,9 @@ func (t tables) save(ctx context.Context, r revision) error {
 		saveDefinition(tx, r, &all)
 		saveProgress(tx, r, row, &all)
 		catalogRows.Put(tx, all)
+		if !hasCatalog { // Hosts poll for schedules from now on.
+			tx.Announce()
+		}
 		return nil
 	})
 }

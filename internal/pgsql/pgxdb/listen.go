@@ -18,8 +18,9 @@ var ErrPooler = errors.New("the connection goes through a pooler")
 var errNoConnectionToSpare = errors.New("no connection is left for notifications")
 
 // Listen passes the payloads of a channel to notified until ctx ends or the connection fails. It calls
-// started once it listens. The DB must have a pool of its own, and calls must not overlap.
-func (db *DB) Listen(ctx context.Context, channel string, started func(), notified func(payload string)) error {
+// started once it listens. isOwn means that the sender is a connection of this pool. Meanwhile it counts
+// the announcements. The DB must have a pool of its own, and calls must not overlap.
+func (db *DB) Listen(ctx context.Context, channel string, started func(), notified func(payload string, isOwn bool)) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	session, err := db.detach(ctx, stop)
@@ -32,14 +33,28 @@ func (db *DB) Listen(ctx context.Context, channel string, started func(), notifi
 	if err != nil {
 		return err
 	}
+	db.announcements.Add(1) // Some may have been missed.
+	db.isListening.Store(true)
+	defer db.isListening.Store(false)
 	started()
 	for {
 		notification, err := session.WaitForNotification(ctx)
 		if err != nil {
 			return err
 		}
-		notified(notification.Payload)
+		if notification.Channel == pgsql.AnnouncementChannel {
+			db.announcements.Add(1)
+			continue
+		}
+		_, isOwn := db.backends.Load(notification.PID)
+		notified(notification.Payload, isOwn)
 	}
+}
+
+// Announcements implements pgsql.Listener.
+func (db *DB) Announcements() (count int64, isListening bool) {
+	isListening = db.isListening.Load()
+	return db.announcements.Load(), isListening
 }
 
 // detach takes a connection out of the pool, but keeps it in the budget.
@@ -59,6 +74,7 @@ func (db *DB) detach(ctx context.Context, stop context.CancelFunc) (*pgx.Conn, e
 		return nil, errNoConnectionToSpare
 	}
 	defer db.endTurn()
+	db.backends.Delete(c.pooled.Conn().PgConn().PID())
 	return c.pooled.Hijack(), nil
 }
 
@@ -70,7 +86,7 @@ func subscribe(ctx context.Context, session *pgx.Conn, channel string) error {
 	if err != nil {
 		return err
 	}
-	_, err = session.Exec(ctx, "LISTEN "+pgsql.Quote(channel))
+	_, err = session.Exec(ctx, "LISTEN "+pgsql.Quote(channel)+"; LISTEN "+pgsql.AnnouncementChannel)
 	return err
 }
 

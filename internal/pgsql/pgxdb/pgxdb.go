@@ -44,6 +44,12 @@ type source struct {
 	open  context.Context
 	close context.CancelFunc
 
+	// backends has the process ids of the pool's tuned sessions.
+	backends sync.Map
+	// Listen sets these.
+	announcements atomic.Int64
+	isListening   atomic.Bool
+
 	vacuumer   vacuumer
 	needsShare atomic.Bool
 	// direct is the latest result of IsDirect.
@@ -104,6 +110,13 @@ func OpenConfig(config *pgxpool.Config, schema string) (*DB, error) {
 	}
 	if config.ShouldPing == nil {
 		config.ShouldPing = s.shouldPing
+	}
+	beforeClose := config.BeforeClose
+	config.BeforeClose = func(conn *pgx.Conn) {
+		s.backends.Delete(conn.PgConn().PID())
+		if beforeClose != nil {
+			beforeClose(conn)
+		}
 	}
 	drainBeforeClose(&config.ConnConfig.Config, &s.direct)
 	if config.BeforeConnect != nil {

@@ -49,6 +49,9 @@ func (c *conn) startSession(ctx context.Context) (err error) {
 		s.isTuned, err = tune(ctx, conn)
 		s.isDirect = s.isTuned
 	}
+	if s.isTuned {
+		c.db.backends.Store(conn.PgConn().PID(), true)
+	}
 	if err == nil {
 		conn.PgConn().CustomData()[sessionKey] = s
 	}

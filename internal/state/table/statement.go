@@ -6,7 +6,7 @@ import (
 	"github.com/goconsumer/consumer/internal/pgsql"
 )
 
-// HasSQL reports whether the DB is PostgreSQL. Only then may rules call the functions of this file.
+// HasSQL reports whether the DB is PostgreSQL. Only then may rules call the functions of this file, apart from Announce.
 func (tx *Tx) HasSQL() bool {
 	_, isPostgres := tx.session.(*postgresSession)
 	return isPostgres
@@ -47,4 +47,11 @@ func (t Table[R]) Change(tx *Tx, sql string, args ...any) (rows []R) {
 // LockKeys returns what a statement needs to take the advisory lock of Lock itself: its keys are $1::text::regclass::oid::int and $2::int.
 func (t Table[R]) LockKeys(tx *Tx, name string) (qualifiedTable string, number int32) {
 	return pgsql.Qualify(tx.session.(*postgresSession).schema, t.Name()), lockNumber(name)
+}
+
+// Announce tells the hosts that listen to repeat their state.Store.PollTime. It is for rare changes.
+func (tx *Tx) Announce() {
+	if s, isPostgres := tx.session.(*postgresSession); isPostgres {
+		s.tx.Queue(pgsql.Announce())
+	}
 }

@@ -3,7 +3,6 @@ package consume
 import (
 	"context"
 	"errors"
-	"slices"
 	"strings"
 	"time"
 
@@ -14,7 +13,7 @@ import (
 	"github.com/goconsumer/consumer/transport/postgres/internal/broker"
 )
 
-// followUpDelay is the time from a notification to the poll for the transactions that overlapped its sender.
+// followUpDelay is the time from a notification to the poll for the transactions that have committed together with its sender.
 const followUpDelay = 25 * time.Millisecond
 
 // helpPrefix precedes the name of a queue in a notification that all its workers answer at once.
@@ -41,13 +40,15 @@ func (w *watcher) listen(ctx context.Context) {
 }
 
 // notice handles a notification, which every host gets. An idle source that is a backup leaves the job to the others,
-// and a poll wakes it if none has taken it.
-func (w *watcher) notice(payload string) {
+// and a poll wakes it if none has taken it. If this driver has sent the notification, announce wakes its sources.
+func (w *watcher) notice(payload string, isOwn bool) {
 	queue, needsAll := strings.CutPrefix(payload, helpPrefix)
 	for _, s := range w.group.Sources.All() {
-		// A transaction that overlapped the sender may have added a job to any queue.
+		// A transaction that has committed together with the sender may have added a job to any queue.
 		delay := s.options.Poll
-		if s.Binding.Queue == queue {
+		if s.Binding.Queue == queue && isOwn && !needsAll {
+			delay = followUpDelay
+		} else if s.Binding.Queue == queue {
 			delay = s.answer(needsAll)
 		}
 		if s.reliesOnPolls() || s.Idle.Load() {
@@ -63,21 +64,13 @@ func (s *Source) answer(needsAll bool) time.Duration {
 	} else if s.Idle.Load() {
 		delay := s.wakeOrder.ClaimDelay(0, s.options.Poll)
 		if delay > 0 {
-			s.group.watcher.standBack()
 			return delay
 		}
 	}
-	s.group.watcher.alertPolls.Store(quietPollsToRelax)
+	s.group.watcher.stayAlert(s)
 	s.wake()
 	s.wakeIntake()
 	return followUpDelay
-}
-
-// standBack leaves the frequent polls to other hosts. It does not for keyed queues, whose turns come without a notification.
-func (w *watcher) standBack() {
-	if !slices.ContainsFunc(w.group.Sources.All(), func(s *Source) bool { return s.Keys != nil }) {
-		w.alertPolls.Store(0)
-	}
 }
 
 // callForHelp wakes all workers of the queues of some sources.

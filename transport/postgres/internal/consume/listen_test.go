@@ -13,6 +13,7 @@ func TestWhoAnswersANotification(t *testing.T) {
 	for name, c := range map[string]struct {
 		position  int
 		payload   string
+		isOwn     bool
 		isWoken   bool
 		pollAfter time.Duration
 	}{
@@ -20,6 +21,7 @@ func TestWhoAnswersANotification(t *testing.T) {
 		"first backup":  {position: 2, payload: "q", pollAfter: 10 * time.Millisecond},
 		"last backup":   {position: 499, payload: "q", pollAfter: poll},
 		"call for help": {position: 499, payload: helpPrefix + "q", isWoken: true, pollAfter: followUpDelay},
+		"own publish":   {position: 1, payload: "q", isOwn: true, pollAfter: followUpDelay},
 		"another queue": {payload: "other", pollAfter: poll},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -28,18 +30,16 @@ func TestWhoAnswersANotification(t *testing.T) {
 			s.Idle.Store(true)
 			s.wakeOrder.SetPosition(c.position, 500, time.Unix(0, 0))
 			g.Sources.add(s)
-			g.watcher.alertPolls.Store(1)
 			began := time.Now()
-			g.watcher.notice(c.payload)
+			g.watcher.notice(c.payload, c.isOwn)
 			time.Sleep(time.Millisecond)
-			g.watcher.notice("other") // It must not put off the poll.
+			g.watcher.notice("other", false) // It must not put off the poll.
 			<-g.watcher.requested.C
 			if isWoken := len(s.Woken) > 0; isWoken != c.isWoken || time.Since(began) != c.pollAfter {
 				t.Errorf("%s: woken = %v, with a poll after %s", name, isWoken, time.Since(began))
 			}
-			isBackup := c.payload == "q" && !c.isWoken
-			if isAlert := g.watcher.alertPolls.Load() > 0; isAlert == isBackup {
-				t.Errorf("%s: goes on with frequent polls = %v", name, isAlert)
+			if polls := g.watcher.alertPolls.Load(); (polls == pollsAfterNotice) != c.isWoken {
+				t.Errorf("%s: goes on with %d frequent polls", name, polls)
 			}
 		})
 	}

@@ -44,7 +44,7 @@ func (s *Source) Receive(ctx context.Context, limit int) ([]*core.Delivery, erro
 	defer s.Idle.Store(false)
 	// A further claim would most likely be empty, and the next job comes with a notification.
 	if s.hasEmptied && len(s.Woken) == 0 && s.group.watcher.isListening.Load() {
-		s.awaitJobs(ctx, true)
+		s.awaitJobs(ctx, s.wasRescan)
 	}
 	for ctx.Err() == nil && s.fetching.Err() == nil {
 		if s.Keys != nil && !s.awaitTurn(ctx) {
@@ -59,7 +59,8 @@ func (s *Source) Receive(ctx context.Context, limit int) ([]*core.Delivery, erro
 		deliveries, isRescan, err := s.Claim(ctx, min(limit, broker.MaxBatch))
 		s.wakeOrder.NoteClaim(len(deliveries) > 0)
 		isFull := fillsClaim(deliveries, limit)
-		s.hasEmptied = s.Keys == nil && isRescan && len(deliveries) > 0 && !isFull
+		s.hasEmptied = s.Keys == nil && len(deliveries) > 0 && !isFull
+		s.wasRescan = isRescan
 		failedBefore := s.failing
 		s.failing = err != nil
 		switch {
@@ -91,7 +92,7 @@ func fillsClaim(deliveries []*core.Delivery, limit int) bool {
 	return len(deliveries) == min(limit, broker.MaxBatch) || size >= broker.MaxBatchBytes
 }
 
-// awaitJobs waits after an empty claim. Only an empty rescan shows that the queue has no job.
+// awaitJobs waits after a claim that has left no job. Only a rescan shows that the queue has no job.
 func (s *Source) awaitJobs(ctx context.Context, isRescan bool) {
 	var rescanDue <-chan time.Time
 	if isRescan {
@@ -125,9 +126,7 @@ func (s *Source) noteIdle() {
 	s.knowsOfBurst.Store(false)
 	s.Idle.Store(true)
 	wasActive := s.active.Swap(false)
-	if s.hadLateJob.Swap(false) {
-		s.group.watcher.hurry()
-	} else if wasActive {
+	if wasActive {
 		s.group.watcher.followUp(s)
 	}
 }
@@ -168,8 +167,6 @@ func (s *Source) take(ctx context.Context, l *lease.Lease, token int64, after jo
 		return nil, clock, err
 	}
 	slices.SortFunc(rows, jobtable.RunOrder(s.Binding.Priority))
-	isLate := func(r jobtable.Row) bool { return clock.Began.Sub(r.Due.Time) > minPause }
-	s.hadLateJob.CompareAndSwap(false, slices.ContainsFunc(rows, isLate))
 	s.Cursor.advance(rows, s.Binding.Priority, clock.Began)
 	return s.deliver(l, token, rows), clock, nil
 }

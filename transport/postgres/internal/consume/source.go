@@ -35,16 +35,14 @@ type Source struct {
 	// active reports that there have been jobs since the source was last idle.
 	active    atomic.Bool
 	wakeOrder wakeorder.Order
-	// hadLateJob reports that one of those was claimed long after its insert. Its transaction may have had the lock for
-	// notifying all that time, so others are likely to commit without a notification.
-	hadLateJob atomic.Bool
 	// mayNeedHelp asks the next poll to call all workers if the queue still has jobs.
 	mayNeedHelp atomic.Bool
 	// knowsOfBurst is set from a full claim or a call for help until the source is idle.
 	knowsOfBurst atomic.Bool
 
-	receiving  sync.Mutex // held during Receive, and guards the next two
+	receiving  sync.Mutex // held during Receive, and guards the next three
 	failing    bool       // the latest claim has failed
+	wasRescan  bool       // the latest claim has begun at the front
 	hasEmptied bool       // the latest claim has taken all jobs of a queue without keys
 
 	open  context.Context // ends when Close gives up on the settlements

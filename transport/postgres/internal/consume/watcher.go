@@ -18,7 +18,7 @@ import (
 // watcher wakes the idle sources of a driver when their queues have jobs, and tells all sources about pauses.
 //
 // A notification wakes the preferred sources at once. But there is none behind a pooler, for a job that becomes due, or
-// from a transaction that overlaps another one. So the watcher also polls, with one statement for all
+// from a transaction that commits together with another one. So the watcher also polls, with one statement for all
 // queues: soon after any sign of activity, and then less and less often.
 type watcher struct {
 	group   *Group
@@ -41,11 +41,13 @@ type watcher struct {
 	scannedTo time.Time
 }
 
-// After quietPollsToRelax polls without any activity, a watcher that gets notifications polls less often. So it does
-// as a backup, because the preferred workers of the latest notification poll for the whole fleet.
+// A watcher that gets notifications relaxes after some polls without any activity, and then polls less often.
 const (
+	// quietPollsToRelax follows work that comes without a notification: due jobs, and the turns of keyed queues.
 	quietPollsToRelax = 50
-	relaxFactor       = 5
+	// pollsAfterNotice are the follow-up, and one more for a commit that was slow.
+	pollsAfterNotice = 2
+	relaxFactor      = 5
 )
 
 func newWatcher(g *Group) *watcher {
@@ -56,14 +58,23 @@ func newWatcher(g *Group) *watcher {
 func (w *watcher) hurry() { notify.Wake(w.hurried) }
 
 // followUp is hurry for a source whose next jobs are likely to come with a notification. One poll then finds those of
-// the transactions that have overlapped the sender, and the next due time.
+// the transactions that have committed together with the sender, and the next due time.
 func (w *watcher) followUp(s *Source) {
 	if s.Keys != nil || !w.isListening.Load() {
 		w.hurry()
 		return
 	}
-	w.alertPolls.Store(quietPollsToRelax)
+	w.stayAlert(s)
 	w.pollWithin(minPause)
+}
+
+// stayAlert follows a sign that the queue of a source has had a job.
+func (w *watcher) stayAlert(s *Source) {
+	if s.Keys != nil {
+		w.alertPolls.Store(quietPollsToRelax)
+	} else if w.alertPolls.Load() < pollsAfterNotice {
+		w.alertPolls.Store(pollsAfterNotice)
+	}
 }
 
 // announce wakes the sources of a queue that this driver has changed.

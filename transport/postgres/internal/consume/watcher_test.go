@@ -27,17 +27,15 @@ func TestOnlyAQuietWatcherThatListensPollsLessOften(t *testing.T) {
 	}
 }
 
-func TestOnlyALateJobStartsASeriesOfPollsWhileNotificationsArrive(t *testing.T) {
-	for _, c := range []struct{ isListening, isLate, wantsSeries bool }{
+func TestAJobStartsNoSeriesOfPollsWhileNotificationsArrive(t *testing.T) {
+	for _, c := range []struct{ isListening, wantsSeries bool }{
 		{isListening: true},
-		{isListening: true, isLate: true, wantsSeries: true},
 		{wantsSeries: true},
 	} {
 		s := &Source{group: NewGroup(nil, nil, nil)}
 		w := s.group.watcher
 		w.isListening.Store(c.isListening)
 		s.active.Store(true)
-		s.hadLateJob.Store(c.isLate)
 		s.noteIdle()
 		hasSeries, hasOnePoll := len(w.hurried) > 0, !w.requestedAt.IsZero()
 		if hasSeries != c.wantsSeries || hasOnePoll == c.wantsSeries {
