@@ -15,7 +15,9 @@ const (
 	maintenanceInterval = 500 * time.Millisecond
 	// dueInterval is the time between two rounds that call the store, unless a record expires in between.
 	dueInterval = 2 * maintenanceInterval
-	dueBatch    = 512
+	// publisherDueInterval replaces it in a program that runs no jobs, because the hosts do the same work.
+	publisherDueInterval = 5 * dueInterval
+	dueBatch             = 512
 
 	// A tracker that has written nothing for idleAfter sends fewer commands, which hosted plans bill.
 	idleAfter = 5 * time.Second
@@ -42,7 +44,7 @@ type Retention struct {
 	hasHandledDue atomic.Bool
 
 	// Only maintain uses these. They are the times at which it last did each of its tasks.
-	activeAt, ranAt, checkedAt, listedAt time.Time
+	activeAt, ranAt, checkedAt, dueReadAt, listedAt time.Time
 
 	mu         sync.Mutex // guards the fields below
 	scans      map[retentionScan]scanState
@@ -76,6 +78,11 @@ func (rt *Retention) maintain(ctx context.Context) {
 		rt.checkedAt = now
 		rt.space.makeSpace(ctx)
 	}
+	runsNoJobs := len(rt.recorder.hostedProcesses()) == 0
+	if runsNoJobs && !scanDue && now.Sub(rt.dueReadAt) < publisherDueInterval {
+		return
+	}
+	rt.dueReadAt = now
 	found, err := rt.handleDue(ctx, now)
 	if found {
 		rt.activeAt = now
