@@ -112,7 +112,9 @@ func isUnset(value any) bool {
 }
 
 // Write is a statement that writes rows.
-type Write struct{ sql string }
+type Write struct {
+	statement func(args ...any) pgsql.Statement
+}
 
 // NewWrite completes a statement that has a number of arguments of its own. It replaces:
 //
@@ -120,6 +122,8 @@ type Write struct{ sql string }
 //	{values}       the select list that turns those into the columns of the same names
 //	{columns}      the names of the columns other than seq
 //	{assignments}  COLUMN = new.COLUMN for those that a change of the record sets, without the job
+//
+// A statement with pgsql.SettingsCondition becomes a pgsql.Carrier.
 func NewWrite(sql string, ownArguments int) Write {
 	var arrays, values, names, assignments []string
 	for i, c := range columns {
@@ -132,12 +136,16 @@ func NewWrite(sql string, ownArguments int) Write {
 			assignments = append(assignments, c.name+" = new."+c.name)
 		}
 	}
-	return Write{sql: strings.NewReplacer(
+	sql = strings.NewReplacer(
 		"{arrays}", strings.Join(arrays, ", "),
 		"{values}", strings.Join(values, ", "),
 		"{columns}", strings.Join(names, ", "),
 		"{assignments}", strings.Join(assignments, ", "),
-	).Replace(sql)}
+	).Replace(sql)
+	if strings.Contains(sql, pgsql.SettingsCondition) {
+		return Write{statement: pgsql.NewCarrier(sql, ownArguments+len(columns)).Exec}
+	}
+	return Write{statement: func(args ...any) pgsql.Statement { return pgsql.Exec(sql, args...) }}
 }
 
 // Of returns the statement for some rows.
@@ -146,5 +154,5 @@ func (w Write) Of(rows []Row, ownArguments ...any) pgsql.Statement {
 	for _, c := range columns {
 		args = append(args, c.values(rows))
 	}
-	return pgsql.Exec(w.sql, args...)
+	return w.statement(args...)
 }

@@ -11,14 +11,16 @@ import (
 // cache has the rows of one table that a PostgreSQL transaction has read or changed. Its maps are by
 // position in the primary key.
 type cache struct {
-	table   *definition
-	known   map[string]any // nil for a row that does not exist
-	wanted  map[string]any // keys to read in the next round trip; none is known
+	table  *definition
+	known  map[string]any // nil for a row that does not exist
+	wanted map[string]any // keys to read in the next round trip; none is known
+	// locking has the wanted rows that a queued lock will return.
+	locking map[string]bool
 	changed map[string]any // keys whose known state is not written yet
 }
 
 func newCache(t *definition) *cache {
-	return &cache{table: t, known: map[string]any{}, wanted: map[string]any{}, changed: map[string]any{}}
+	return &cache{table: t, known: map[string]any{}, wanted: map[string]any{}, locking: map[string]bool{}, changed: map[string]any{}}
 }
 
 // want reports whether a row must be read, and adds it to the next round trip then.
@@ -36,6 +38,26 @@ func (c *cache) change(key, row any) {
 	c.known[position] = row
 	c.changed[position] = key
 	delete(c.wanted, position)
+	delete(c.locking, position)
+}
+
+// expectLocked precedes a round trip. A row that its lock does not return does not exist.
+func (c *cache) expectLocked() {
+	for position := range c.locking {
+		if _, isWanted := c.wanted[position]; isWanted {
+			c.known[position] = nil
+			delete(c.wanted, position)
+		}
+	}
+}
+
+// readLocked drops a row that the rules may have changed since they asked for its lock.
+func (c *cache) readLocked(result pgsql.Row) error {
+	row, err := c.table.scanRow(result)
+	if err == nil && c.locking[c.table.keyOf(row)] {
+		c.known[c.table.keyOf(row)] = row
+	}
+	return err
 }
 
 func (c *cache) read(result pgsql.Row) (any, error) {
@@ -51,6 +73,7 @@ func (c *cache) read(result pgsql.Row) (any, error) {
 // forgetReads keeps only the changes that are not written yet.
 func (c *cache) forgetReads() {
 	maps.DeleteFunc(c.known, func(position string, _ any) bool { return c.changed[position] == nil })
+	clear(c.locking)
 }
 
 // load returns the query for the announced rows. It sets the clock as clockedRow does.

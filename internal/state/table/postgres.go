@@ -55,8 +55,8 @@ type postgresSession struct {
 	tx     *pgsql.Tx
 	caches map[*definition]*cache
 	clock  time.Time // zero until it is read after the latest lock
-	// hasLock means that a statement which locks was queued. Each of those reads the clock.
-	hasLock bool
+	// bringsClock means that the latest statement which locks is sure to read the clock.
+	bringsClock bool
 }
 
 func (s *postgresSession) cacheOf(t *definition) *cache {
@@ -97,6 +97,7 @@ func (r clockedRow) Scan(dest ...any) error {
 func (s *postgresSession) send(queries ...pgsql.Statement) {
 	var loads []pgsql.Statement
 	for _, c := range s.cachesInOrder() {
+		c.expectLocked()
 		if len(c.wanted) > 0 {
 			loads = append(loads, c.load(&s.clock))
 		}
@@ -109,7 +110,7 @@ func (s *postgresSession) send(queries ...pgsql.Statement) {
 
 // sendWithClock is send after which the clock is known.
 func (s *postgresSession) sendWithClock() {
-	if s.hasLock || !s.clock.IsZero() {
+	if s.bringsClock || !s.clock.IsZero() {
 		s.send()
 		return
 	}
@@ -148,16 +149,36 @@ func (s *postgresSession) lockRows(t *definition, keys []any) {
 	for _, position := range slices.Sorted(maps.Keys(byPosition)) {
 		ordered = append(ordered, byPosition[position])
 	}
-	s.queueLock(pgsql.Exec(t.sql.lockRows, arrays(t.key, ordered)...), nil)
+	c := s.cacheOf(t)
+	lock := pgsql.Exec(t.sql.lockRows, arrays(t.key, ordered)...)
+	bringsRows := t.expiry == nil
+	if bringsRows {
+		lock.Each = func(result pgsql.Row) error {
+			s.clock = time.Time{} // The last row has the time after all waits.
+			return c.readLocked(clockedRow{Row: result, clock: &s.clock})
+		}
+		s.forgetReads()
+		s.tx.Queue(lock)
+	} else {
+		s.queueLock(lock, nil)
+	}
 	for position, key := range byPosition {
-		s.cacheOf(t).want(position, key)
+		if c.want(position, key) && bringsRows {
+			c.locking[position] = true
+		}
 	}
 }
 
-// queueLock also drops what was read before, since it may change until the lock is granted.
+// queueLock is for a statement that returns a result and the time.
 func (s *postgresSession) queueLock(statement pgsql.Statement, result any) {
+	s.forgetReads()
 	s.tx.Queue(statement.Into(result, &s.clock))
-	s.hasLock = true
+	s.bringsClock = true
+}
+
+// forgetReads precedes a lock, because all that was read may change until that is granted.
+func (s *postgresSession) forgetReads() {
+	s.bringsClock = false
 	s.clock = time.Time{}
 	for _, c := range s.caches {
 		c.forgetReads()

@@ -134,10 +134,17 @@ func (w *openWorkflow) step(index int) *node {
 func (w *openWorkflow) isNew() bool { return w.stored.State == "" }
 
 // putSteps lets the sets see the steps as they are now.
-func (c *change) putSteps() {
+func (c *change) putSteps() { c.putStepsIf(func(*node) bool { return true }) }
+
+// putWaitingSteps is putSteps for a statement that only looks at waiting steps.
+func (c *change) putWaitingSteps() {
+	c.putStepsIf(func(s *node) bool { return s.State == jobWaiting || s.stored.State == jobWaiting })
+}
+
+func (c *change) putStepsIf(isWanted func(*node) bool) {
 	for _, w := range c.opened {
 		for _, s := range w.nodes {
-			if s.stepRow != s.stored {
+			if s.stepRow != s.stored && isWanted(s) {
 				stepRows.Put(c.tx, s.stepRow)
 				s.stored = s.stepRow
 			}

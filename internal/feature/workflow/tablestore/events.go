@@ -21,7 +21,8 @@ func (t *tables) Record(ctx context.Context, process string, events []model.Even
 				c.prefetchSteps(e.Run, index, index)
 			}
 		}
-		if len(events) == 1 && events[0].Kind == model.EventSucceeded { // In a chain, the next step follows.
+		isOneSuccess := len(events) == 1 && events[0].Kind == model.EventSucceeded
+		if isOneSuccess { // In a chain, the next step follows.
 			c.prefetchSteps(events[0].Run, 0, 0) // The parent of most steps.
 			jobRows.Load(c.tx, jobRow{Run: events[0].Run, Step: events[0].Index + 1})
 		}
@@ -33,6 +34,9 @@ func (t *tables) Record(ctx context.Context, process string, events []model.Even
 			case s != nil && e.Kind == model.EventTimedOut:
 				signalStep{s, w}.applyTimeout(e)
 			case s != nil:
+				if isOneSuccess {
+					w.step(0) // An open step is not read again after a statement has changed others.
+				}
 				e.Revision = cmp.Or(e.Revision, s.Revision)
 				applyEvent(w, s, e)
 			case e.Kind == model.EventSucceeded:

@@ -242,7 +242,7 @@ func (c *change) reportAll(tasks []taskRow) {
 	}
 	// notifyDependants updates the rows directly. So write the changed steps first, and afterwards drop the cached
 	// copies of the waiting steps.
-	c.putSteps()
+	c.putWaitingSteps()
 	limit := max(int(c.budget)-roundCost, 1)
 	result := c.sets.notifyDependants(tasks, limit)
 	c.forgetWaitingSteps()

@@ -9,7 +9,7 @@ WITH written AS (
         FROM (SELECT unnest($1::int[]) AS entry, unnest($2::text[]::tid[]) AS row_ctid, unnest($3::xid[]) AS version, {arrays}) arguments
     ) new
     -- IS TRUE leaves the ctid as the only way to find a row.
-    WHERE stored.ctid = new.row_ctid AND (stored.xmin = new.version AND stored.id = new.id) IS TRUE
+    WHERE {settings} AND stored.ctid = new.row_ctid AND (stored.xmin = new.version AND stored.id = new.id) IS TRUE
     RETURNING new.entry
 )
 -- The later statements of the write leave out the entries that have changed since they were read.
