@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/testenv/testkafka"
 	"github.com/goconsumer/consumer/transport/kafka"
 )
@@ -47,7 +48,9 @@ func (s *kafkaServer) prepare(ctx context.Context, t trial) (addr string, err er
 	}
 	s.topics++
 	topic := fmt.Sprintf("%s-%d", queue, s.topics)
-	return addrOf(s.Addr, s.ProcessGroup(), topic), declare(ctx, driver, topic)
+	// A publisher would leave the state topic to the first worker, whose trial would then time its creation.
+	err = driver.ApplyTopology(ctx, core.Binding{Process: "bench", Queue: topic})
+	return addrOf(s.Addr, s.ProcessGroup(), topic), errors.Join(err, driver.Close(ctx))
 }
 
 // forget deletes every topic.
