@@ -10,7 +10,7 @@ import (
 // published once, and that nothing else has changed since.
 type FirstRun struct {
 	ID, Process, Type string
-	Revision          int64
+	Identity          jobrecord.Identity // It is not foreign.
 	Address           string
 	Worker            string
 	MaxAttempts       int

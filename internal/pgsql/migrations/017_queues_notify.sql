@@ -1,3 +1,16 @@
+-- Transactions that send NOTIFY commit one at a time. The lock, which nobody waits for, lets only one of those that
+-- commit together send it. Workers poll once more after each notification. An assignment is cheaper than PERFORM.
+CREATE OR REPLACE FUNCTION consumer_jobs_notify() RETURNS trigger LANGUAGE plpgsql AS $$
+DECLARE
+    is_sent boolean;
+BEGIN
+    IF pg_try_advisory_xact_lock(hashtextextended('consumer_jobs_notify', TG_RELID::bigint)) THEN
+        is_sent := pg_notify('consumer_jobs', left(NEW.queue, 1000)) IS NOT NULL;
+    END IF;
+    RETURN NEW;
+END
+$$;
+
 -- Sends the notification at the commit instead of the insert, once for each queue. A transaction then has the lock for
 -- notifying only while it commits, so a long one keeps no other from notifying. A trigger that was dropped or disabled stays so.
 DO $$

@@ -122,3 +122,13 @@ func onlyPublish(r *jobrecord.Record) publish {
 	}
 	return publish{Revision: r.Revision, Current: true, RunAt: stored(r.RunAt)}
 }
+
+// FirstRunControl returns the column control of a record that has one publish without a delay, and otherwise only its address.
+func FirstRunControl(id jobrecord.Identity, address string, isFinished bool) string {
+	if id.Tag == jobrecord.RevisionTag {
+		return AddressColumn(address)
+	}
+	only := publish{Revision: id.Revision, Tag: id.Tag, Current: true, Finished: isFinished}
+	text, _ := json.Marshal(control{Publishes: []publish{only}, Address: pgsql.Text(address)}) // It has no time.
+	return string(text)
+}

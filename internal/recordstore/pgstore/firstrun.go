@@ -5,6 +5,7 @@ import (
 	"context"
 	_ "embed"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -20,7 +21,7 @@ import (
 //go:embed sql/first_runs.sql
 var firstRunsSQL string
 
-var firstRuns = pgsql.NewCarrier(firstRunsSQL, 17)
+var firstRuns = pgsql.NewCarrier(firstRunsSQL, 18)
 
 // WriteFirstRuns implements recordstore.Database.
 func (s *Store) WriteFirstRuns(ctx context.Context, runs []recordstore.FirstRun, now time.Time) (refused []string, err error) {
@@ -70,7 +71,7 @@ func firstRunsStatement(runs []recordstore.FirstRun, now time.Time) pgsql.Statem
 		arrayOf(runs, order, func(r *run) string { return pgrecord.Name(r.ID) }),
 		arrayOf(runs, order, func(r *run) string { return pgrecord.Name(r.Process) }),
 		arrayOf(runs, order, func(r *run) string { return pgrecord.Name(r.Type) }),
-		arrayOf(runs, order, func(r *run) int64 { return r.Revision }),
+		arrayOf(runs, order, func(r *run) int64 { return r.Identity.Revision }),
 		arrayOf(runs, order, func(r *run) int64 { return int64(r.MaxAttempts) }),
 		arrayOf(runs, order, func(r *run) time.Time { return r.StartedAt }),
 		arrayOf(runs, order, func(r *run) time.Time { return cmp.Or(r.FinishedAt, time.Unix(0, 0)) }),
@@ -81,7 +82,8 @@ func firstRunsStatement(runs []recordstore.FirstRun, now time.Time) pgsql.Statem
 		arrayOf(runs, order, func(r *run) []byte { return encodeEvents([]recordstore.Row{{Events: r.Events}}) }),
 		arrayOf(runs, order, func(r *run) int32 { return int32(len(r.Events)) }),
 		arrayOf(runs, order, func(r *run) int64 { return max(r.FinishedAt.Sub(r.StartedAt), 0).Microseconds() }),
-		arrayOf(runs, order, func(r *run) string { return pgrecord.AddressColumn(r.Address) }),
+		arrayOf(runs, order, func(r *run) string { return pgrecord.FirstRunControl(r.Identity, r.Address, !r.FinishedAt.IsZero()) }),
+		arrayOf(runs, order, func(r *run) string { return strings.TrimSuffix(pgrecord.FirstRunControl(r.Identity, "", false), "}") }),
 	)
 	statement.DeadRows = len(order)
 	return statement

@@ -57,7 +57,8 @@ func comparePaths(t *testing.T, store tracking.Store) *pathComparison {
 // runJob publishes a job and reports its run, which may arrive in parts, twice or out of order.
 func (c *pathComparison) runJob(id string) {
 	r := c.random
-	job := c.order(id, "1", pick(r, nil, nil, nil, []any{"priority", "high"}, []any{"uniqueKey", id}, []any{"removeOnComplete", true})...)
+	job := c.order(id, "1", pick(r, nil, nil, nil, []any{"priority", "high"}, []any{"uniqueKey", id}, []any{"removeOnComplete", true},
+		[]any{"publishId", "a"}, []any{"publishId", "b"})...)
 	job.Type = pick(r, "t", "t", "nul\x00")
 	c.usePlaces(places{"p": pick(r, "", "old", "new")})
 	c.Published(c.ctx, pick(r, "p", "p", "p", "p", "q"), core.Outgoing{Job: job, Delay: pick(r, 0, 0, 0, 0, time.Hour)})
@@ -94,7 +95,7 @@ func (c *pathComparison) disturb(job *core.Job) {
 	case 1:
 		testenv.Must(c.t, errorOf(c.RemoveAll(c.ctx, refs)))
 	case 2:
-		c.enqueue(pick(c.random, "p", "q"), c.order(job.ID, "2"))
+		c.enqueue(pick(c.random, "p", "q"), c.order(job.ID, "2", pick(c.random, nil, []any{"publishId", "a"})...))
 	case 3, 5:
 		c.send(other)
 	case 4: // The job waits in admission, before this run or after it.
@@ -166,6 +167,9 @@ func testFirstRunsReadNoRecord(t *testing.T, db database) {
 	var starts, ends []*update
 	for _, id := range numbers(jobs) {
 		job := f.order(id, id)
+		if len(id) == 1 {
+			job = f.order(id, id, "publishId", id)
+		}
 		f.Published(f.ctx, "p", core.Outgoing{Job: job})
 		start := f.runUpdate("p", job, "")
 		end := *start

@@ -49,7 +49,7 @@ func (u *update) isFirstRun() bool {
 	isStart := a.Outcome == "" && a.Version == 1 && u.Result == nil
 	isSuccess := a.Outcome == core.OutcomeSuccess && a.Version <= 2
 	hasReports := u.Progress != nil || u.Checkpointed != nil || len(u.Logs) > 0 || u.Reason != "" || a.Error != ""
-	if !isFirstAttempt || hasReports || u.Tag != jobrecord.RevisionTag {
+	if !isFirstAttempt || hasReports || u.Foreign {
 		return false
 	}
 	// The store would refuse these, because their records have more bookkeeping.
@@ -61,7 +61,7 @@ func (u *update) isFirstRun() bool {
 
 func (b *buffer) firstRun(u *update, now time.Time) recordstore.FirstRun {
 	run := recordstore.FirstRun{
-		ID: u.Job.ID, Process: u.Process, Type: errtext.CutEnd(u.Job.Type, jobrecord.MaxTypeBytes), Revision: u.Revision,
+		ID: u.Job.ID, Process: u.Process, Type: errtext.CutEnd(u.Job.Type, jobrecord.MaxTypeBytes), Identity: u.Identity,
 		Address: u.Place.Address, Worker: u.Attempt.Worker, MaxAttempts: cmp.Or(u.MaxAttempts, u.Job.MaxAttempts),
 		FollowsStart: u.Attempt.Version > 1, StartedAt: u.At, Due: now.Add(jobrecord.ActiveLease), Events: make([]jobrecord.Event, 0, 2),
 	}

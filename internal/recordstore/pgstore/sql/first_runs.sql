@@ -17,7 +17,7 @@ WITH written AS (
             unnest($8::timestamptz[]) AS started_at, unnest($9::timestamptz[]) AS finished_at, unnest($10::timestamptz[]) AS due_at,
             unnest($11::text[]) AS earlier_attempts, unnest($12::text[]) AS attempts, unnest($13::text[]) AS result,
             unnest($14::bytea[]) AS events, unnest($15::int[]) AS event_count, unnest($16::bigint[]) AS worked_micros,
-            unnest($17::text[]) AS control) arguments
+            unnest($17::text[]) AS control, unnest($18::text[]) AS earlier_publishes) arguments
     ) run,
     -- The LIMIT forces one index lookup for each run. A join could read the whole table instead.
     LATERAL (SELECT ctid FROM {schema}.consumer_tracking_records WHERE id = run.id AND slot = 0 LIMIT 1) found
@@ -29,7 +29,9 @@ WITH written AS (
         AND (stored.step = 0 OR (stored.step = 1 AND stored.step_at <= run.started_at))
         AND stored.error IS NULL AND stored.result IS NULL AND (stored.progress_done, stored.progress_total, stored.progress_percent) = (0, 0, 0)
         -- Another publish, a cancellation and a lock all show in the column control, before the address.
-        AND (stored.control IS NULL OR starts_with(stored.control::text, '{"address":'))
+        -- Only a job with a publishId lists its own publish there.
+        AND CASE earlier_publishes WHEN '' THEN stored.control IS NULL OR starts_with(stored.control::text, '{"address":')
+            ELSE stored.control::text = earlier_publishes || '}' OR starts_with(stored.control::text, earlier_publishes || ',"address":') END
         AND NOT (stored.shared OR stored.removed OR stored.cancelled)
     ) IS TRUE
     RETURNING run.position, stored.process, stored.type, run.earlier_state, stored.state, run.events, run.event_count, run.worked_micros
