@@ -72,6 +72,7 @@ func (w *watcher) poll(ctx context.Context, sources []*Source, horizon time.Dura
 		if left <= 0 {
 			s.Cursor.Rewind()
 			s.wake()
+			w.alertPolls.Store(quietPollsToRelax)
 		} else if left != lease.Forever {
 			nextDue = min(nextDue, left+s.wakeOrder.ClaimDelay(left, s.options.Poll))
 		}

@@ -43,7 +43,7 @@ type watcher struct {
 
 // A watcher that gets notifications relaxes after some polls without any activity, and then polls less often.
 const (
-	// quietPollsToRelax follows work that comes without a notification: due jobs, and the turns of keyed queues.
+	// quietPollsToRelax follows work that comes without a notification: a job that a poll has found, or the turn of a key.
 	quietPollsToRelax = 50
 	// pollsAfterNotice are the follow-up, and one more for a commit that was slow.
 	pollsAfterNotice = 2
