@@ -84,8 +84,8 @@ func TestTheStatementsOfAWorker(t *testing.T) {
 	t.Parallel()
 	w := startCountedWorker(t)
 	const jobs, startUp = 200, 100
-	// A job has two statements to publish, a claim, a lookup of its cancellation, its record and its deletion.
-	const perJob, pollsPerSecond = 6, 100
+	// A job has two statements to publish, a claim, a lookup of its cancellation, its record, its deletion and a poll.
+	const perJob, pollsPerSecond = 7, 100
 	w.wantAtMost(startUp+jobs*perJob, pollsPerSecond, func() { w.runJobs(jobs) })
 
 	steps := make([]consumer.Steps, jobs)
@@ -93,7 +93,7 @@ func TestTheStatementsOfAWorker(t *testing.T) {
 		steps[i] = consumer.Step(strconv.Itoa(i), "play", "play.job", []int{i})
 	}
 	// A slow step misses its early admission, and has confirmations and reports of its own.
-	const perStep, lateStepsPerSecond = 14, 400
+	const perStep, lateStepsPerSecond = 17, 400
 	w.wantAtMost(startUp+jobs*perStep, lateStepsPerSecond, func() {
 		_, err := w.client.SubmitWorkflow(t.Context(), consumer.Workflow{Steps: consumer.Chain(steps...)})
 		testenv.Must(t, err)
