@@ -22,15 +22,18 @@ type supersededPass struct {
 	isIncomplete bool
 }
 
-func (rt *Retention) expireSuperseded(ctx context.Context, process string, now, activeAt, deadline time.Time) {
+func (rt *Retention) expireSuperseded(ctx context.Context, process string, mayExceed func(tracking.State) bool, now, activeAt, deadline time.Time) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	pass := rt.superseded[process]
 	mayHaveSurplus := pass.isIncomplete || activeAt.After(pass.beganAt)
 	hasPaused := now.Sub(pass.beganAt) >= surplusInterval+time.Duration(pass.kept)*skipPause
 	if pass.left == 0 && mayHaveSurplus && hasPaused {
-		surplus, err := rt.countSurplus(ctx, process, tracking.StateDiscarded)
-		pass = supersededPass{beganAt: now, left: surplus, isIncomplete: err != nil}
+		pass = supersededPass{beganAt: now}
+		if mayExceed(tracking.StateDiscarded) {
+			surplus, err := rt.countSurplus(ctx, process, tracking.StateDiscarded)
+			pass = supersededPass{beganAt: now, left: surplus, isIncomplete: err != nil}
+		}
 	}
 	var err error
 	for err == nil && pass.left > 0 && time.Now().Before(deadline) {

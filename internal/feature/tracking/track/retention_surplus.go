@@ -65,19 +65,41 @@ func (rt *Retention) expireSurplus(ctx context.Context, now, activeAt time.Time)
 	defer rt.mu.Unlock()
 	// The processes are in random order, so each gets its share of the time.
 	deadline := time.Now().Add(surplusTime)
+	mayExceed := rt.limitCheck(ctx, processes)
 	for _, process := range processes {
-		rt.continuePass(ctx, process, now, activeAt, deadline)
-		rt.expireSuperseded(ctx, process, now, activeAt, deadline)
+		rt.continuePass(ctx, process, mayExceed, now, activeAt, deadline)
+		rt.expireSuperseded(ctx, process, mayExceed, now, activeAt, deadline)
+	}
+}
+
+// limitCheck returns a function that is false if none of the processes has a surplus in a state. Its first call counts
+// all their records together, which in a quiet service spares each pass its own count.
+func (rt *Retention) limitCheck(ctx context.Context, processes []string) (mayExceed func(tracking.State) bool) {
+	filter := recordstore.Filter{States: []string{string(tracking.StateComplete), string(tracking.StateDiscarded)}}
+	if len(processes) == 1 {
+		filter.Process = processes[0]
+	}
+	var counts map[string]int64
+	var err error
+	return func(state tracking.State) bool {
+		if counts == nil && err == nil {
+			limited, cancel := context.WithTimeout(ctx, storeTimeout)
+			defer cancel()
+			counts, err = rt.store.Counts(limited, filter)
+		}
+		return err != nil || counts[string(state)] > int64(rt.options.MaxComplete)
 	}
 }
 
 // continuePass works until the deadline. After an error, the next round continues.
-func (rt *Retention) continuePass(ctx context.Context, process string, now, activeAt, deadline time.Time) {
+func (rt *Retention) continuePass(ctx context.Context, process string, mayExceed func(tracking.State) bool, now, activeAt, deadline time.Time) {
 	pass := rt.surplus[process]
 	var err error
 	if pass.isDue(now, activeAt) {
 		pass = surplusPass{beganAt: now}
-		err = rt.beginFirstSweep(ctx, process, &pass)
+		if mayExceed(tracking.StateComplete) {
+			err = rt.beginFirstSweep(ctx, process, &pass)
+		}
 		pass.mustRepeat = err != nil || rt.needsAnotherPass(pass.left, now.Sub(activeAt))
 	}
 	for err == nil && pass.left > 0 && time.Now().Before(deadline) {

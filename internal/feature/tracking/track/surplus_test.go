@@ -110,7 +110,7 @@ func (b *overtakenBackend) Counts(ctx context.Context, f recordstore.Filter) (ma
 
 func TestTwoHostsDeleteASurplusOnce(t *testing.T) {
 	onRealStores(t, func(t *testing.T, store tracking.Store, _ func() int64) {
-		for call := 1; call <= 2; call++ {
+		for call := 1; call <= 3; call++ {
 			fast := withoutLoops(t, store, tracking.Options{MaxComplete: 20})
 			overtaken := &overtakenBackend{Backend: store, callsLeft: call, overtake: func() { fast.expireSurplusAfter(time.Hour) }}
 			slow := withoutLoops(t, entryStore{overtaken}, fast.options)
@@ -177,4 +177,21 @@ func TestMaxCompleteAlsoBoundsSupersededRecords(t *testing.T) {
 		equal(t, "the latest records and the other discarded ones", counts[tracking.StateDiscarded], 13)
 		r.wantState("498", tracking.StateDiscarded)
 	})
+}
+
+func TestOneCountServesAllProcessesBelowTheLimit(t *testing.T) {
+	counted := &overtakenBackend{Backend: tracking.NewMemoryStore()}
+	f := withoutLoops(t, entryStore{counted}, tracking.Options{MaxComplete: 20})
+	f.hostProcess()
+	for _, process := range []string{"q", "r"} {
+		testenv.Must(t, f.Extension(process).Stage.Admit(f.ctx, nil))
+	}
+	f.finishMany(20, core.OutcomeSuccess, 0)
+	counted.callsLeft = 0
+	f.expireSurplusAfter(time.Hour)
+	equal(t, "counts", -counted.callsLeft, 1)
+
+	f.finishMany(1, core.OutcomeSuccess, 0)
+	f.expireSurplusAfter(2 * time.Hour)
+	equal(t, "records", f.countOf(tracking.StateComplete), 20)
 }
