@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/goconsumer/consumer/internal/base/slicex"
+	"github.com/goconsumer/consumer/internal/base/smallsort"
 )
 
 // Error is one mistake in the configuration. Line is 0 for an environment variable
@@ -38,7 +39,7 @@ func (es Errors) Error() string {
 }
 
 func (es Errors) sorted() Errors {
-	slices.SortStableFunc(es, func(a, b Error) int {
+	smallsort.Stable(es, func(a, b Error) int {
 		return cmp.Or(cmp.Compare(a.Line, b.Line), cmp.Compare(a.Column, b.Column))
 	})
 	return slices.Compact(es)

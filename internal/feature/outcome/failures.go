@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/goconsumer/consumer/internal/base/smallsort"
 )
 
 const (
@@ -101,7 +103,7 @@ func furthestRetryFirst(a, b Failure) int { return b.RetryAt.Compare(a.RetryAt) 
 
 // keepExamples returns the first failures in an order, one for each job. It reuses the slice.
 func keepExamples(all []Failure, order func(a, b Failure) int) []Failure {
-	slices.SortStableFunc(all, order)
+	smallsort.Stable(all, order)
 	kept := all[:0]
 	for _, failure := range all {
 		listed := slices.ContainsFunc(kept, func(other Failure) bool { return other.JobID == failure.JobID })

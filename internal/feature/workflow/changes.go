@@ -10,6 +10,7 @@ import (
 	"strconv"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/smallsort"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
 	"github.com/goconsumer/consumer/internal/host"
@@ -148,7 +149,9 @@ func (e *emptying) fail(ctx context.Context, c *host.Change) error {
 // publishHeld leaves the steps to the hosts after an error, which the store logs.
 func (e *emptying) publishHeld(ctx context.Context, c *host.Change) {
 	var events []model.Event
-	for _, job := range slices.SortedFunc(maps.Keys(e.held), compareJobs) {
+	held := slices.Collect(maps.Keys(e.held))
+	smallsort.Stable(held, compareJobs)
+	for _, job := range held {
 		events = append(events, model.Event{JobRef: job, Kind: model.EventDeleted})
 	}
 	_ = e.driver.recordWith(ctx, c.Process, events, func(first model.Effects) { e.driver.drive(ctx, first) })
