@@ -10,36 +10,52 @@ local types, writers, other = {select(10, ...)}, key .. ':writers', 'type:' .. o
 local buckets = bucketsAt(now() - age, resolutions)
 local last = redis.call('ZSCORE', writers, writer)
 if lacksKeys() or last and tonumber(last) >= tonumber(sequence) then return '' end
+
+local fields = {'total', 'types', other}
+for i = 1, #types, 2 do fields[#fields + 1] = 'type:' .. types[i] end
 -- These reads precede the mark of the write, so that a user who has lost the hash commands can repeat it.
-for _, bucket in ipairs(buckets) do bucket.total = redis.call('HGET', bucket.key, 'total') end
+for _, bucket in ipairs(buckets) do
+  local values = redis.call('HMGET', bucket.key, unpack(fields))
+  bucket.values = {}
+  for i, field in ipairs(fields) do bucket.values[field] = values[i] end
+end
 if not last and redis.call('ZCARD', writers) >= tonumber(maxWriters) then
   redis.call('ZREM', writers, redis.call('ZRANGE', writers, 0, 0)[1])
 end
 write('ZADD', writers, sequence, writer)
 redis.call('PEXPIRE', writers, writersTTL)
 
-local function append(bucket, field, old, tally)
+local function appended(old, tally)
   local text = (old or '') .. tally
   if #text > 2 * (string.find(text, ',,', 1, true) or #tally) + 64 then
-    text = fold(text, function(a, b) return a + b end) .. ','
+    return fold(text, function(a, b) return a + b end) .. ','
   end
-  write('HSET', bucket, field, text)
+  return text
 end
 
 for _, bucket in ipairs(buckets) do
-  append(bucket.key, 'total', bucket.total, total)
+  local values, changes = bucket.values, {}
+  local isFirstWrite = not values.total
+  local function change(field, value)
+    values[field] = value
+    changes[#changes + 1] = field
+    changes[#changes + 1] = value
+  end
+  change('total', appended(values.total, total))
   for i = 1, #types, 2 do
     local field, tally = 'type:' .. types[i], types[i + 1]
-    local old = redis.call('HGET', bucket.key, field)
-    if not old and field ~= other then
-      if tonumber(redis.call('HGET', bucket.key, 'types') or '0') < tonumber(maxTypes) then
-        write('HINCRBY', bucket.key, 'types', 1)
+    if not values[field] and field ~= other then
+      local named = tonumber(values.types or '0')
+      if named < tonumber(maxTypes) then
+        change('types', tostring(named + 1))
       else
-        field, old = other, redis.call('HGET', bucket.key, other)
+        field = other
       end
     end
-    append(bucket.key, field, old, tally)
+    change(field, appended(values[field], tally))
   end
-  redis.call('PEXPIRE', bucket.key, bucket.ttl)
+  write('HSET', bucket.key, unpack(changes))
+  -- Every write would set the same time of expiry.
+  if isFirstWrite then redis.call('PEXPIRE', bucket.key, bucket.ttl) end
 end
 return ''
