@@ -61,9 +61,15 @@ func (s *store) indexes(ctx context.Context, filter recordstore.Filter) (found [
 	return found, err
 }
 
-// eachIndex runs one command per index in a transaction, so that no job is seen twice.
+// eachIndex runs one command per index. Several run in a transaction, so that no job is seen twice.
 func eachIndex[C redis.Cmder](ctx context.Context, s *store, indexes []index, command func(tx redis.Pipeliner, key string) C) ([]C, error) {
 	replies := make([]C, len(indexes))
+	if len(indexes) == 1 {
+		pipe := s.client.Pipeline()
+		replies[0] = command(pipe, s.prefix+keyIndex+indexes[0].name())
+		_, err := pipe.Exec(ctx)
+		return replies, err
+	}
 	err := s.readTogether(ctx, func(tx redis.Pipeliner) {
 		for n, i := range indexes {
 			replies[n] = command(tx, s.prefix+keyIndex+i.name())
