@@ -1,6 +1,8 @@
 package claim
 
 import (
+	"time"
+
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/goconsumer/consumer/core"
@@ -17,6 +19,10 @@ const (
 	maxLargeBatch = 64
 )
 
+// stillEmptyFor is how long a source trusts that its queue is empty, and goes straight to BLMOVE. The engine's
+// shortest pace is as long, so the jobs that arrive during a pace are still claimed together.
+const stillEmptyFor = time.Millisecond
+
 // claimBatch claims up to limit jobs in the way that suits the size of the last batch.
 func (r *Receiver) claimBatch(limit int) (jobs []*core.Delivery, err error) {
 	switch {
@@ -24,6 +30,8 @@ func (r *Receiver) claimBatch(limit int) (jobs []*core.Delivery, err error) {
 		return nil, nil
 	case r.turns != nil:
 		return r.claimTurns(limit)
+	case time.Since(r.emptyAt) < stillEmptyFor:
+		return nil, nil
 	}
 	if r.meanBodySize >= LargeBody && !r.noLMove {
 		jobs, err = r.claimLarge(min(limit, maxLargeBatch, max(script.MaxBatchBytes/r.meanBodySize, 1)))
@@ -135,5 +143,5 @@ func (r *Receiver) claimLarge(limit int) ([]*core.Delivery, error) {
 			bodies, lists = append(bodies, move.Val()), append(lists, plan[i]+1)
 		}
 	}
-	return r.deliver(bodies, lists, mayExist(crashes))
+	return r.deliver(bodies, lists, crashes.Err() != nil || crashes.Val() > 0)
 }

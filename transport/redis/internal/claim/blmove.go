@@ -73,6 +73,7 @@ func (r *Receiver) awaitInterruption(ctx context.Context, c *lease.Consumer, pri
 // requeues the job. It checks the lease after the BLMOVE, so this process does not run the job.
 func (r *Receiver) blockingMove(ctx context.Context, priorityJob *atomic.Bool) ([]*core.Delivery, error) {
 	c, k, op := r.consumer, r.q.Keys, "wait for "+r.q.Keys.Ready
+	r.emptyAt = time.Time{}
 	err := fault.At(fault.RedisMoveAsked)
 	if err != nil {
 		return nil, r.q.Wrap(op, err)
@@ -86,7 +87,7 @@ func (r *Receiver) blockingMove(ctx context.Context, priorityJob *atomic.Bool) (
 	})
 
 	var move *goredis.Cmd
-	var crashes *goredis.IntCmd
+	var after aftermath
 	var leaseIsLost func() bool
 	replied := r.conn.Do(ctx.Done(), func(client *goredis.Client) {
 		var found bool
@@ -99,7 +100,7 @@ func (r *Receiver) blockingMove(ctx context.Context, priorityJob *atomic.Bool) (
 		pipe := client.Pipeline()
 		pipe.SAdd(r.ctx, k.Members, c.ID)
 		move = pipe.Do(r.ctx, "BLMOVE", k.Ready, c.Processing, "RIGHT", "LEFT", broker.Seconds(timeout))
-		crashes = pipe.Exists(r.ctx, k.Crashes)
+		after = r.readAftermath(pipe)
 		leaseIsLost = r.leases.CheckAfterWait(r.ctx, pipe, c, r.expectedWait(timeout))
 		_, _ = pipe.Exec(r.ctx)
 	})
@@ -140,9 +141,24 @@ func (r *Receiver) blockingMove(ctx context.Context, priorityJob *atomic.Bool) (
 		if !isKept {
 			return nil, r.q.Wrap(op, err)
 		}
+	} else if !after.mayHaveJobs() {
+		r.emptyAt = time.Now()
 	}
-	return r.deliver([]any{move.Val()}, []int{k.ReadyNumber()}, mayExist(crashes))
+	return r.deliver([]any{move.Val()}, []int{k.ReadyNumber()}, after.mayHaveCrashes())
 }
+
+// aftermath tells what exists after a BLMOVE.
+type aftermath struct{ exists *goredis.IntCmd }
+
+// readAftermath needs only one command, because EXISTS counts a key as often as it is named: the
+// normal list adds 1 to the reply, and the crash counts add 2.
+func (r *Receiver) readAftermath(pipe goredis.Pipeliner) aftermath {
+	k := r.q.Keys
+	return aftermath{exists: pipe.Exists(r.ctx, k.Ready, k.Crashes, k.Crashes)}
+}
+
+func (a aftermath) mayHaveJobs() bool    { return a.exists.Err() != nil || a.exists.Val()%2 == 1 }
+func (a aftermath) mayHaveCrashes() bool { return a.exists.Err() != nil || a.exists.Val() >= 2 }
 
 // giveWay keeps a normal job from overtaking a priority job that this source was leaving to the preferred sources.
 func (r *Receiver) giveWay(body any) (isKept bool, err error) {

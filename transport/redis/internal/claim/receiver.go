@@ -10,8 +10,6 @@ import (
 	"strconv"
 	"time"
 
-	goredis "github.com/redis/go-redis/v9"
-
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/transport/redis/internal/broker"
@@ -49,6 +47,8 @@ type Receiver struct {
 	reconciledAt time.Time
 	meanBodySize int  // measured on the last batch
 	claimed      bool // the first claim is done
+	// emptyAt is zero unless the latest BLMOVE has taken the last job.
+	emptyAt time.Time
 	// idle is true until a job arrives, and again after a BLMOVE has ended without one.
 	idle    bool
 	noLMove bool // the server does not allow LMOVE
@@ -211,6 +211,3 @@ func (r *Receiver) deliver(bodies []any, lists []int, readCrashes bool) (jobs []
 	}
 	return jobs, nil
 }
-
-// mayExist interprets the result of EXISTS.
-func mayExist(exists *goredis.IntCmd) bool { return exists.Err() != nil || exists.Val() > 0 }

@@ -34,8 +34,8 @@ if last then
 	end
 end
 
--- Fail early with WRONGTYPE, and continue above maxmemory; see claim.lua.
-redis.call('LTRIM', processing, 0, -1)
+-- The first write is always a removal from processing. So the script fails early with WRONGTYPE,
+-- and continues above maxmemory; see claim.lua.
 local codes, last_error, dropped = {}, '', {}
 
 local ended, returned = {}, 0
