@@ -105,6 +105,25 @@ func testDroppedFunctions(t *testing.T, server *testsql.Server) {
 	}
 }
 
+func TestDeferringTheNotificationKeepsWhatAnOperatorHasSet(t *testing.T) {
+	t.Parallel()
+	server := testsql.Start(t, testsql.Postgres)
+	admin := server.Connect(t, server.TransportURL(t))
+	admin.Exec("DROP TRIGGER consumer_jobs_notify ON consumer_job_requests")
+	for change, want := range map[string]string{"ENABLE": "O", "DISABLE": "D", "ENABLE REPLICA": "R", "ENABLE ALWAYS": "A"} {
+		admin.Exec("DROP TRIGGER consumer_jobs_notify ON consumer_jobs")
+		admin.Exec("CREATE TRIGGER consumer_jobs_notify BEFORE INSERT ON consumer_jobs FOR EACH ROW EXECUTE FUNCTION consumer_jobs_notify()")
+		admin.Exec("ALTER TABLE consumer_jobs " + change + " TRIGGER consumer_jobs_notify")
+		admin.Exec("DELETE FROM consumer_transport_migrations WHERE name = '017_queues_notify'")
+		_, err := pgmigrate.Migrate(t.Context(), testsql.OpenTables(t, admin.URL))
+		modes := admin.Column(`SELECT tgenabled::text || tginitdeferred FROM pg_trigger
+			WHERE tgname = 'consumer_jobs_notify' AND tgrelid IN ('consumer_jobs'::regclass, 'consumer_job_requests'::regclass)`)
+		if err != nil || !slices.Equal(modes, []string{want + "true"}) {
+			t.Errorf("after %s, the triggers have the modes and deferrals %q: %v", change, modes, err)
+		}
+	}
+}
+
 func testObstacles(t *testing.T, server *testsql.Server) {
 	admin := server.Connect(t, server.TransportURL(t))
 	limited, user := admin.NewUser("SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA " + admin.Name())

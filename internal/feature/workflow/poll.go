@@ -62,7 +62,7 @@ func (p *poller) pollOnce(ctx context.Context, st model.Store) time.Duration {
 	wasInUse := p.inUse.Swap(false)
 	if !wasInUse {
 		if age, wasEmpty := p.Stores.WasEmpty(tablestore.UsageTable()); wasEmpty {
-			return idlePollInterval - age
+			return idlePollInterval/2 - age // A first workflow is not announced, so the answer can be as old as the other half.
 		}
 		// A host without workflows logs no outage of theirs.
 		polled = st.Quietly()

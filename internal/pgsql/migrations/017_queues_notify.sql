@@ -12,12 +12,13 @@ END
 $$;
 
 -- Sends the notification at the commit instead of the insert, once for each queue. A transaction then has the lock for
--- notifying only while it commits, so a long one keeps no other from notifying. A trigger that was dropped or disabled stays so.
+-- notifying only while it commits, so a long one keeps no other from notifying. A dropped trigger stays so, and any other keeps its mode.
 DO $$
 DECLARE
     notifying regclass;
+    mode "char";
 BEGIN
-    FOR notifying IN SELECT tgrelid FROM pg_trigger WHERE tgname = 'consumer_jobs_notify' AND NOT tgdeferrable AND tgenabled <> 'D'
+    FOR notifying, mode IN SELECT tgrelid, tgenabled FROM pg_trigger WHERE tgname = 'consumer_jobs_notify' AND NOT tgdeferrable
         AND tgrelid IN ('consumer_jobs'::regclass, 'consumer_job_requests'::regclass)
     LOOP
         EXECUTE format('DROP TRIGGER consumer_jobs_notify ON %s', notifying);
@@ -26,6 +27,10 @@ BEGIN
             WHEN (CASE WHEN NEW.queue = current_setting('consumer.notifies', true) THEN false
                 ELSE set_config('consumer.notifies', NEW.queue, true) IS NOT NULL END)
             EXECUTE FUNCTION consumer_jobs_notify()$trigger$, notifying);
+        IF mode <> 'O' THEN
+            EXECUTE format('ALTER TABLE %s %s TRIGGER consumer_jobs_notify',
+                notifying, CASE mode WHEN 'D' THEN 'DISABLE' WHEN 'R' THEN 'ENABLE REPLICA' ELSE 'ENABLE ALWAYS' END);
+        END IF;
     END LOOP;
 END
 $$;

@@ -95,7 +95,14 @@ func (b *budget) change(apply func()) {
 	})
 }
 
-func (b *budget) hasRoomLocked(use Use) bool {
+// pooledLimit returns the number of connections that the pool may use now.
+func (b *budget) pooledLimit() int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.pooledLimitLocked()
+}
+
+func (b *budget) pooledLimitLocked() int {
 	limit := b.size
 	if b.stopListening != nil {
 		limit--
@@ -103,6 +110,11 @@ func (b *budget) hasRoomLocked(use Use) bool {
 	if b.allowed > 0 {
 		limit = min(limit, b.allowed)
 	}
+	return limit
+}
+
+func (b *budget) hasRoomLocked(use Use) bool {
+	limit := b.pooledLimitLocked()
 	ordinary := b.inUse[Jobs] + b.inUse[Stores]
 	if ordinary+b.inUse[Urgent] >= limit {
 		return false

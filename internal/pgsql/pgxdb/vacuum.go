@@ -19,8 +19,8 @@ const (
 	// while an old snapshot keeps the rows.
 	vacuumRest    = 10
 	vacuumTimeout = time.Minute
-	// minVacuumingSize has a second connection for jobs, which go on during a vacuum.
-	minVacuumingSize = MinPoolSize + 1
+	// minVacuumingLimit has a second connection for jobs, which go on during a vacuum.
+	minVacuumingLimit = 4
 )
 
 //go:embed bloated.sql
@@ -49,7 +49,7 @@ func (db *DB) noteDeadRows(n int) {
 }
 
 func (db *DB) vacuum() error {
-	if db.Size() < minVacuumingSize {
+	if db.budget.pooledLimit() < minVacuumingLimit {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(db.open, vacuumTimeout)

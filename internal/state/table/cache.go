@@ -76,7 +76,7 @@ func (c *cache) forgetReads() {
 	clear(c.locking)
 }
 
-// load returns the query for the announced rows. It sets the clock as clockedRow does.
+// load returns the query for the wanted rows. It sets the clock as clockedRow does.
 func (c *cache) load(clock *time.Time) pgsql.Statement {
 	keys := make([]any, 0, len(c.wanted))
 	for position, key := range c.wanted {

@@ -93,7 +93,7 @@ func (r clockedRow) Scan(dest ...any) error {
 	return r.Row.Scan(append(dest, nil)...)
 }
 
-// send is one round trip for the queued statements, the announced rows and some queries.
+// send is one round trip for the queued statements, the rows that Load has asked for and some queries.
 func (s *postgresSession) send(queries ...pgsql.Statement) {
 	var loads []pgsql.Statement
 	for _, c := range s.cachesInOrder() {
@@ -150,20 +150,19 @@ func (s *postgresSession) lockRows(t *definition, keys []any) {
 		ordered = append(ordered, byPosition[position])
 	}
 	c := s.cacheOf(t)
-	lock := pgsql.Exec(t.sql.lockRows, arrays(t.key, ordered)...)
-	bringsRows := t.expiry == nil
-	if bringsRows {
-		lock.Each = func(result pgsql.Row) error {
-			s.clock = time.Time{} // The last row has the time after all waits.
-			return c.readLocked(clockedRow{Row: result, clock: &s.clock})
-		}
+	// The lock of one row can return it. With several, the wait for one would outdate the snapshot for the others.
+	bringsRow := t.expiry == nil && len(ordered) == 1
+	if bringsRow {
 		s.forgetReads()
-		s.tx.Queue(lock)
+		s.tx.Queue(pgsql.Statement{SQL: t.sql.lockRow, Args: arrays(t.key, ordered), Each: func(result pgsql.Row) error {
+			s.clock = time.Time{} // An earlier lock of this round trip may have set it.
+			return c.readLocked(clockedRow{Row: result, clock: &s.clock})
+		}})
 	} else {
-		s.queueLock(lock, nil)
+		s.queueLock(pgsql.Exec(t.sql.lockRows, arrays(t.key, ordered)...), nil)
 	}
 	for position, key := range byPosition {
-		if c.want(position, key) && bringsRows {
+		if c.want(position, key) && bringsRow {
 			c.locking[position] = true
 		}
 	}

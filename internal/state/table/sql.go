@@ -10,8 +10,8 @@ import (
 )
 
 // rowStatements take an array for each column of the key, or of the table. Those that lock return the time
-// after their wait. For a table without expiry, lockRows returns that time after each row that it has locked.
-type rowStatements struct{ lock, tryLock, lockRows, get, put, remove string }
+// after their wait, which an aggregate completes before the clock is read. lockRow returns a row before that time.
+type rowStatements struct{ lock, tryLock, lockRows, lockRow, get, put, remove string }
 
 func newRowStatements(t *definition) rowStatements {
 	name := pgsql.SchemaPrefix + t.name
@@ -33,14 +33,15 @@ func newRowStatements(t *definition) rowStatements {
 		return fmt.Sprintf("SELECT found.* FROM %s k(%s), LATERAL (SELECT %s FROM %s t WHERE %s LIMIT 1%s) found",
 			unnest(t.key), names(t.key, ""), columns, name, strings.Join(matches, " AND "), locking)
 	}
-	lockRows := "SELECT *, clock_timestamp() FROM (" + lookup(names(t.columns, ""), " FOR NO KEY UPDATE") + ") locked"
-	if t.expiry != nil { // The aggregate completes the wait before the clock is read.
-		lockRows = "WITH locked AS (" + lockOrInsertRows(t) + ") SELECT count(*), clock_timestamp() FROM locked"
+	lockRows := lookup("1", " FOR NO KEY UPDATE")
+	if t.expiry != nil {
+		lockRows = lockOrInsertRows(t)
 	}
 	return rowStatements{
 		lock:     "SELECT count(pg_advisory_xact_lock($1::text::regclass::oid::int, hash)), clock_timestamp() FROM unnest($2::int[]) hash",
 		tryLock:  "SELECT pg_try_advisory_xact_lock($1::text::regclass::oid::int, $2::int), clock_timestamp()",
-		lockRows: lockRows,
+		lockRows: "WITH locked AS (" + lockRows + ") SELECT count(*), clock_timestamp() FROM locked",
+		lockRow:  "SELECT *, clock_timestamp() FROM (" + lookup(names(t.columns, ""), " FOR NO KEY UPDATE") + ") locked",
 		get:      lookup(names(t.columns, "")+clockColumn, ""),
 		remove:   "DELETE FROM " + name + " WHERE ctid = ANY (ARRAY(" + lookup("ctid", "") + "))",
 		put: fmt.Sprintf("INSERT INTO %s (%s) SELECT * FROM %s ON CONFLICT (%s) DO %s",

@@ -34,7 +34,7 @@ func (t Table[R]) Change(tx *Tx, sql string, args ...any) (rows []R) {
 	s.queueWrites()
 	c.forgetReads()
 	columns := "t." + strings.ReplaceAll(names(c.table.columns, ""), ", ", ", t.")
-	// Announced rows are read after the statement, which may change them.
+	// The rows that Load has asked for are read after the statement, which may change them.
 	s.tx.Queue(pgsql.Statement{SQL: strings.ReplaceAll(sql, "{columns}", columns), Args: args, Each: func(result pgsql.Row) error {
 		row, err := c.read(result)
 		rows = append(rows, row.(R))

@@ -66,7 +66,7 @@ func (t Table[R]) By(columns ...string) Index[R] { return Index[R]{t.index.table
 func (t Table[R]) Lock(tx *Tx, names ...string) { tx.session.lock(t.index.table, names) }
 
 // TryLock is Lock that does not wait, and reports whether it has the lock. Its round trip also reads the
-// announced rows.
+// rows that Load has asked for.
 func (t Table[R]) TryLock(tx *Tx, name string) bool { return tx.session.tryLock(t.index.table, name) }
 
 // LockRows is Lock and Load for any number of rows. Only the key of each row counts. If the table has
@@ -79,7 +79,7 @@ func (t Table[R]) LockRows(tx *Tx, keys ...R) {
 	tx.session.lockRows(t.index.table, boxed)
 }
 
-// Load announces calls of Get, so that they share a round trip. Only the key of each row counts.
+// Load prepares calls of Get, so that they share a round trip. Only the key of each row counts.
 func (t Table[R]) Load(tx *Tx, keys ...R) {
 	for _, key := range keys {
 		tx.session.load(t.index.table, key)
