@@ -103,7 +103,7 @@ func readKeys(ctx context.Context, store store, process, by, also string) (keys 
 	return busiestFirst(keys), err
 }
 
-// Recount returns the figures of a queue that the other interfaces show.
+// Recount returns the latest sample of a queue, which status, metrics and the dashboard show too.
 func (f *Feature) Recount(ctx context.Context, p *config.Process) (core.QueueStats, error) {
 	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
 	defer cancel()
@@ -117,7 +117,8 @@ func WaitingKeys(held *core.Waiting, reason, by string) []KeyUsage {
 }
 
 // countPostponed corrects the store's estimates of postponed jobs. Those cover only the next few minutes, and
-// include jobs that were cancelled, moved or deleted. The figures that the other interfaces show replace them.
+// include jobs that were cancelled, moved or deleted. So it prefers the waiting jobs of the queue's sample, and then
+// those that the hosts have reported. With neither, it limits each estimate to the queue's ready and delayed jobs.
 func (f *Feature) countPostponed(ctx context.Context, p *config.Process, keys []KeyUsage) []KeyUsage {
 	held, _ := f.Waiting.Read(ctx, p.Name)
 	estimated := slices.ContainsFunc(keys, func(k KeyUsage) bool { return k.Postponed > 0 })

@@ -115,7 +115,8 @@ func Attachment(deps Deps) host.Attachment {
 	a.Extend = func(p *config.Process) core.Extension {
 		own := sync.OnceValue(func() types { return deps.typesOf(p) })
 		return core.Extension{HandledElsewhere: func(jobType string, isFinal bool) (bool, error) {
-			if own().names(jobType) { // Its resident worker has refused the job, as those of the others would.
+			// This host lists the type, so its resident worker has refused the job. Those of other hosts would too.
+			if own().names(jobType) {
 				return false, nil
 			}
 			return d.isHandled(p.Name, jobType, isFinal)
@@ -237,8 +238,8 @@ func (d *directory) read(ctx context.Context, store *state.Store) (ok bool) {
 func (d *directory) checkForOutageBeforeStart(ctx context.Context, store *state.Store) {
 	until := d.firstReadAt.Add(interval)
 	isInFirstInterval := d.readAt.Before(until)
-	wouldStayUnsureLonger := d.unsureUntil.Before(until)
-	if isInFirstInterval && wouldStayUnsureLonger && store.MayMissHosts(ctx) {
+	extendsUnsureTime := d.unsureUntil.Before(until)
+	if isInFirstInterval && extendsUnsureTime && store.MayMissHosts(ctx) {
 		d.outageBegan = d.firstReadAt
 		d.unsureUntil = until
 	}

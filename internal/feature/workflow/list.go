@@ -175,6 +175,8 @@ func (r *Reader) search(ctx context.Context, st model.Store, q model.Listing, te
 	}
 }
 
+// list reads one page. The store knows only the workflows that are stalled on a process. If the oldest active one is stalled
+// without a process, no host runs, and so all active ones count as stalled.
 func (r *Reader) list(ctx context.Context, st model.Store, q model.Listing) (model.Page, error) {
 	oldest, counts, err := st.Headers(ctx, model.Listing{Active: true, Oldest: true, Limit: 1})
 	if err != nil {

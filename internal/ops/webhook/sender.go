@@ -60,7 +60,7 @@ func (s *sender) sendUntil(ctx context.Context, deadline time.Time) {
 		}
 		// The end of an incident that was posted closes the alert of a pager.
 		if event != eventEnded && s.ledger.isSilenced(e) {
-			// It would otherwise be posted after a silence that ends before it has been absent for long enough.
+			// An incident that has gone without a post is dropped, or it would be posted when the silence ends.
 			if !e.Announced && !e.AbsentSince.IsZero() {
 				s.ledger.remove(e.ID)
 			}

@@ -9,6 +9,9 @@ import (
 	"github.com/goconsumer/consumer/internal/state/storehealth"
 )
 
+// outcomesPerRoomCheck is the number of outcomes that are queued between two waits for room in the buffer.
+const outcomesPerRoomCheck = 16
+
 var errUnrecorded = storeError(errors.New("outcomes cannot be recorded"))
 
 // complete records outcomes, and waits through a short outage. They stay buffered if it gives up.
@@ -22,13 +25,13 @@ func (h *hooks) complete(ctx context.Context, tickets []*core.Ticket) {
 		}
 	}()
 	for i, r := range runs {
-		if i%16 == 0 {
+		if i%outcomesPerRoomCheck == 0 {
 			h.recorder.buffer.awaitRoom(ctx)
 		}
 		r.finish(false)
 	}
-	if h.commit(ctx) && !h.areRecorded(tickets) {
-		h.commit(ctx)
+	if h.commit(ctx) && !h.followUpWrites(tickets) {
+		h.commit(ctx) // This writes the discards of cancelled jobs.
 	}
 }
 
@@ -43,15 +46,15 @@ func (h *hooks) commit(ctx context.Context) bool {
 
 // confirmOutcomes keeps jobs unacknowledged until the background writer has stored what complete has left to it.
 func (h *hooks) confirmOutcomes(_ context.Context, tickets []*core.Ticket) error {
-	if !h.areRecorded(tickets) {
+	if !h.followUpWrites(tickets) {
 		return errUnrecorded
 	}
 	return nil
 }
 
-// areRecorded reports whether the outcomes of completed jobs are stored. A job whose record has turned out to be
-// cancelled is discarded instead of being retried or dead-lettered, for which it queues a second write.
-func (h *hooks) areRecorded(tickets []*core.Ticket) bool {
+// followUpWrites looks at what the writes of completed jobs have found. A job whose record has turned out to be cancelled
+// is discarded instead of being retried or dead-lettered, for which it queues a second write. isDone means that no write is left.
+func (h *hooks) followUpWrites(tickets []*core.Ticket) (isDone bool) {
 	areRecorded := true
 	var cancelled []*run
 	h.recorder.mu.Lock()
@@ -71,7 +74,8 @@ func (h *hooks) areRecorded(tickets []*core.Ticket) bool {
 	}
 	h.recorder.mu.Unlock()
 	for _, r := range cancelled {
-		r.finish(true)
+		const discardAsCancelled = true
+		r.finish(discardAsCancelled)
 	}
 	return areRecorded && cancelled == nil
 }

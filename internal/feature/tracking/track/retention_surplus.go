@@ -11,6 +11,7 @@ import (
 )
 
 // This file applies Options.MaxComplete. The complete records of a process beyond that limit are its surplus.
+// Its superseded records have the same limit and a simpler pass, in retention_superseded.go.
 //
 // The records that ended first should go first, but a store lists records only in the order of their publishes. The two
 // orders differ for a job that ran long or was delayed: it is among the oldest as soon as it ends, and deleting it would

@@ -13,7 +13,8 @@ import (
 
 // keyPoll is a keyed source's part in a poll of the watcher. Its times are in seconds, and nil if they are distant.
 type keyPoll struct {
-	source            *Source
+	source *Source
+	// unfiledIn is the time until a job must be filed under its key, and turnIn the time until a key may run.
 	unfiledIn, turnIn *float64
 	isFullScan        bool
 }
@@ -42,8 +43,8 @@ func (p *keyPoll) statements(horizon time.Duration, isFullScan bool, scannedTo t
 	return append(k.Floor.Search(queue), poll.Into(&p.unfiledIn, &p.turnIn))
 }
 
-// wakeIntake does so if it has a job now. Otherwise it returns the time until it has one.
-func (p *keyPoll) wakeIntake() time.Duration {
+// wakeIntakeIfDue wakes the source's intake if a job must be filed now. Otherwise it returns the time until one must.
+func (p *keyPoll) wakeIntakeIfDue() time.Duration {
 	left := durationOf(p.unfiledIn)
 	if left > 0 {
 		return left

@@ -65,7 +65,7 @@ func (w *watcher) poll(ctx context.Context, sources []*Source, horizon time.Dura
 	}
 	nextDue = lease.Forever
 	for _, p := range keyed {
-		nextDue = min(nextDue, p.wakeIntake())
+		nextDue = min(nextDue, p.wakeIntakeIfDue())
 	}
 	for _, s := range idle {
 		left := states.nextJob(s, keyed)
