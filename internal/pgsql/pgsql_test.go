@@ -124,6 +124,21 @@ func TestDeferringTheNotificationKeepsWhatAnOperatorHasSet(t *testing.T) {
 	}
 }
 
+// A tool that empties all tables between tests also empties the list of migrations.
+func TestAllMigrationsCanBeRepeated(t *testing.T) {
+	t.Parallel()
+	server := testsql.Start(t, testsql.Postgres)
+	admin := server.Connect(t, server.TransportURL(t))
+	const listTriggers = `SELECT pg_get_triggerdef(t.oid) FROM pg_trigger t JOIN pg_class c ON c.oid = tgrelid
+		WHERE relnamespace = current_schema()::regnamespace ORDER BY 1`
+	before := admin.Column(listTriggers)
+	admin.Exec("TRUNCATE consumer_transport_migrations")
+	applied, err := pgmigrate.Migrate(t.Context(), testsql.OpenTables(t, admin.URL))
+	if after := admin.Column(listTriggers); err != nil || len(applied) == 0 || !slices.Equal(after, before) {
+		t.Errorf("applied %q, and has the triggers %q: %v", applied, after, err)
+	}
+}
+
 func testObstacles(t *testing.T, server *testsql.Server) {
 	admin := server.Connect(t, server.TransportURL(t))
 	limited, user := admin.NewUser("SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA " + admin.Name())

@@ -32,6 +32,9 @@ BEGIN
 END
 $$;
 
+-- If this migration is repeated, the trigger may be the deferred one of 017, which cannot be replaced.
+DROP TRIGGER IF EXISTS consumer_jobs_notify ON consumer_jobs;
+
 CREATE OR REPLACE TRIGGER consumer_jobs_notify BEFORE INSERT ON consumer_jobs
     FOR EACH ROW EXECUTE FUNCTION consumer_jobs_notify();
 

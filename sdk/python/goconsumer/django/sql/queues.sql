@@ -68,6 +68,9 @@ BEGIN
 END
 $$;
 
+-- If this migration is repeated, the trigger may be the deferred one of 017, which cannot be replaced.
+DROP TRIGGER IF EXISTS consumer_jobs_notify ON consumer_jobs;
+
 CREATE OR REPLACE TRIGGER consumer_jobs_notify BEFORE INSERT ON consumer_jobs
     FOR EACH ROW EXECUTE FUNCTION consumer_jobs_notify();
 
@@ -363,6 +366,9 @@ CREATE TABLE IF NOT EXISTS consumer_job_requests (
 ) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 1000);
 
 CREATE INDEX IF NOT EXISTS consumer_job_requests_subject ON consumer_job_requests (subject);
+
+-- If this migration is repeated, the trigger may be the deferred one of 017, which cannot be replaced.
+DROP TRIGGER IF EXISTS consumer_jobs_notify ON consumer_job_requests;
 
 CREATE OR REPLACE TRIGGER consumer_jobs_notify BEFORE INSERT ON consumer_job_requests
     FOR EACH ROW EXECUTE FUNCTION consumer_jobs_notify();
