@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/shared/jobrecord"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/tracking"
 )
@@ -35,6 +36,22 @@ func TestIdleTrackerCallsItsStoreLess(t *testing.T) {
 		if engines[1].Admit(r.ctx, nil) == nil {
 			t.Error("an idle engine has not noticed the outage")
 		}
+	})
+}
+
+func TestAProgramWithoutJobsEndsTheLeaseOfADeadWorker(t *testing.T) {
+	withRig(t, tracking.Options{}, func(t *testing.T, r *rig) {
+		defer r.KeepRunning()()
+		r.backend.before(func(string) error {
+			time.Sleep(time.Millisecond) // So the rounds drift, as on a real store.
+			return nil
+		})
+		job := r.order("a", "1")
+		r.enqueue("p", job)
+		r.send(r.runUpdate("p", job, ""))
+		equal(t, "active records", r.countOf(tracking.StateActive), 1)
+		time.Sleep(jobrecord.ActiveLease + heartbeatInterval)
+		equal(t, "ready records", r.countOf(tracking.StateInactive), 1)
 	})
 }
 

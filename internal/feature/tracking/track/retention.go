@@ -15,8 +15,9 @@ const (
 	maintenanceInterval = 500 * time.Millisecond
 	// dueInterval is the time between two rounds that call the store, unless a record expires in between.
 	dueInterval = 2 * maintenanceInterval
-	// publisherDueInterval replaces it in a program that runs no jobs, because the hosts do the same work.
-	publisherDueInterval = 5 * dueInterval
+	// publisherDueInterval replaces it in a program that runs no jobs, because the hosts do the same work. It is well
+	// below heartbeatInterval, after which a pause counts as an outage and lets no lease expire.
+	publisherDueInterval = heartbeatInterval / 2
 	dueBatch             = 512
 
 	// A tracker that has written nothing for idleAfter sends fewer commands, which hosted plans bill.
