@@ -40,6 +40,7 @@ func TestInvalidOptionsAreNamed(t *testing.T) {
 		`kafka.topics has ".."`:                               {Topics: []string{".."}},
 		"kafka.topics has a twice":                            {Topics: []string{"a", "b", "a"}},
 		"kafka.topic_pattern is not a regular expression":     {TopicPattern: "*.orders"},
+		"kafka.topic_pattern can match no topic":              {TopicPattern: "_.*"},
 		"kafka.topic_pattern cannot be combined":              {TopicPattern: "a", Topics: []string{"b"}},
 		"list the topics in kafka.topics":                     {TopicPattern: "a", Mode: kafka.ModeShare},
 		"delay_tiers":                                         {DelayTiers: []time.Duration{time.Hour}},
@@ -61,6 +62,17 @@ func TestInvalidOptionsAreNamed(t *testing.T) {
 		if _, err := d.Topology(b); !setuperr.Is(err) || !strings.Contains(err.Error(), want) {
 			t.Errorf("process %s: %v, want a *core.SetupError that says %s", b.Process, err, want)
 		}
+	}
+}
+
+func TestThePatternThatStatusAdvisesIsAccepted(t *testing.T) {
+	t.Parallel()
+	d, err := kafka.Open("kafka://a", kafka.Options{TopicPattern: "_"})
+	if err == nil {
+		_, err = d.Topology(core.Binding{Process: "rescue", Queue: "orders"})
+	}
+	if err != nil {
+		t.Error(err)
 	}
 }
 

@@ -30,7 +30,7 @@ func (o Options) topicsProblem() (key, problem string, found bool) {
 		return "", "", false
 	case err != nil:
 		problem = fmt.Sprintf(`is not a regular expression (%v): write it like shop\..*`, err)
-	case !o.isStored && !topics.CanMatch(o.TopicPattern):
+	case !o.isStored && o.TopicPattern != topics.NoTopic && !topics.CanMatch(o.TopicPattern):
 		problem = `can match no topic, whose name has only letters, digits, dots, _ and -, and does not start with _: write it like shop\..*`
 	case len(o.Topics) > 0:
 		problem = "cannot be combined with kafka.topics: remove one, or add the names to the pattern with |"

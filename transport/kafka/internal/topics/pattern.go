@@ -7,6 +7,9 @@ import (
 
 const nameCharacters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789.-_"
 
+// NoTopic is the pattern of a process that is to read only its retries and delayed jobs. Status advises it for a move of those.
+const NoTopic = "_"
+
 // CanMatch reports whether a valid expression can match the name of a job topic. That has only nameCharacters, and does
 // not start with an underscore.
 func CanMatch(expression string) bool {
