@@ -335,6 +335,9 @@ func TestADatabaseFollowsItsCredentials(t *testing.T) {
 			files.replaceCertificate()
 			files.deliver()
 			wantRelayed("new-certificate")
+			// A session that was still logging in has kept the old certificate, so the host may not have read the new one yet.
+			files.admit(files.password)
+			wantRelayed("new-session")
 			writeText(t, files.path("tls.key"), "")
 			files.admit(files.password)
 			wantRelayed("half-written-key")
