@@ -208,6 +208,33 @@ func TestShutdownRequeuesAJobThatCannotBeSettled(t *testing.T) {
 	})
 }
 
+func TestAYieldThatCannotBeSettledReturnsWithItsCheckpoint(t *testing.T) {
+	onBroker(t, drivertest.Republishing(), func(s *fixture) {
+		var starts []string
+		handlers := map[string]core.Handler{"long": func(ctx context.Context, job *core.Job) error {
+			starts = append(starts, string(core.WithCurrentCheckpoint(ctx, job).Checkpoint().Value))
+			if len(starts) > 1 {
+				return nil
+			}
+			jobrun.RequestYield(ctx)
+			return saveNumber(ctx, 7)
+		}}
+		s.push(envelope("job", "long"))
+		remove := s.m.Inject(drivertest.Fault{Op: drivertest.OpSettle, Err: errors.New("refused")})
+		e := s.start(handlers)
+		s.pass(time.Second)
+		if err := e.drain(); err != nil {
+			s.Errorf("Run returned %v", err)
+		}
+		remove()
+		s.start(handlers)
+		s.pass(time.Second)
+		if !slices.Equal(starts, []string{"", "7"}) {
+			s.Errorf("the runs started at %q, want the second at 7", starts)
+		}
+	})
+}
+
 func TestJobRequeuedBeforeDecodingIsIdentified(t *testing.T) {
 	onEveryBroker(t, func(s *fixture) {
 		e := s.start(map[string]core.Handler{"job": succeed})

@@ -5,6 +5,7 @@ import (
 	"hash/fnv"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -36,7 +37,12 @@ type claim struct {
 	lost    chan struct{}
 	expires time.Time // zero = never while the source lives
 	settled bool      // makes a repeat after a lost reply a no-op
+	// progress is the argument of KeepProgress, or nil.
+	progress atomic.Pointer[func() []byte]
 }
+
+// KeepProgress implements core.ProgressKeeper.
+func (c *claim) KeepProgress(body func() []byte) { c.progress.Store(&body) }
 
 // queue is one queue of the broker. Everything in it is guarded by Memory.mu.
 type queue struct {

@@ -198,6 +198,9 @@ func (s *source) Stop(context.Context) error {
 
 func (s *source) Close(ctx context.Context) error {
 	err := s.m.checkFaults(ctx, opClose)
+	if err == nil {
+		s.storeProgress()
+	}
 	s.m.mu.Lock()
 	if !s.closed {
 		s.closed = true
@@ -214,6 +217,26 @@ func (s *source) Close(ctx context.Context) error {
 	s.m.mu.Unlock()
 	s.background.Wait()
 	return err
+}
+
+// storeProgress puts their latest checkpoints into the messages that Close requeues. The engine has locks of its own, so
+// it is asked without that of the broker.
+func (s *source) storeProgress() {
+	s.m.mu.Lock()
+	claims := s.q.claimsOf(s)
+	s.m.mu.Unlock()
+	for _, c := range claims {
+		latest := c.progress.Load()
+		if latest == nil {
+			continue
+		}
+		body := (*latest)()
+		s.m.mu.Lock()
+		if body != nil && c.msg.claim == c && !s.d.crashed {
+			c.msg.body = body
+		}
+		s.m.mu.Unlock()
+	}
 }
 
 // scheduleRecovery makes the broker detect a dead source after Shape.Recovery.

@@ -457,3 +457,44 @@ func TestRecoveryAfterBookkeepingKeysAreDeleted(t *testing.T) {
 	}
 	w.settleAll(s, core.VerdictDone, again...)
 }
+
+func TestAJobThatIsLeftUnsettledReturnsWithItsProgress(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(*core.Binding){"plain": func(*core.Binding) {}, "keyed": fair} {
+		t.Run(name, func(t *testing.T) {
+			w := newFixture(t)
+			w.publishKeyed(change, "saves-1", "doubts-1", "plain-1", "ends-1")
+			s, _ := w.open(quick, change)
+			saved := strings.Replace(keyedJob("saves-1"), `"meta":{`, `"meta":{"checkpoint":7,`, 1)
+			for _, d := range w.receive(s, 4) {
+				keeper := d.Native.(core.ProgressKeeper)
+				switch string(d.Body) {
+				case keyedJob("saves-1"):
+					keeper.KeepProgress(func() []byte { return []byte(saved) })
+				case keyedJob("doubts-1"):
+					keeper.KeepProgress(func() []byte { return nil })
+				case keyedJob("ends-1"):
+					keeper.KeepProgress(func() []byte {
+						t.Error("a settled job is asked for its progress")
+						return nil
+					})
+					w.settleAll(s, core.VerdictDone, d)
+				}
+			}
+			w.close(s)
+
+			next, _ := w.open(quick, change)
+			var bodies []string
+			for _, d := range w.receive(next, 3) {
+				bodies = append(bodies, string(d.Body))
+				if d.Found.N != 0 {
+					t.Errorf("%s has %d crashes", d.Body, d.Found.N)
+				}
+			}
+			slices.Sort(bodies)
+			if want := []string{keyedJob("doubts-1"), keyedJob("plain-1"), saved}; !slices.Equal(bodies, want) {
+				t.Errorf("the jobs return as %q, want %q", bodies, want)
+			}
+		})
+	}
+}

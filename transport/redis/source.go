@@ -145,6 +145,7 @@ func (s *source) Close(ctx context.Context) error {
 	s.closeOnce.Do(func() {
 		s.Receiver.Stop()
 		s.maintenance.stop()
+		s.Settler.StoreProgress(ctx)
 		s.Settler.Close()
 		s.closeErr = s.leases.Release(ctx)
 		if s.closeErr == nil {

@@ -33,7 +33,8 @@ type Consumer struct {
 	reconciling sync.Mutex
 
 	mu          sync.Mutex
-	tracked     map[string]int // deliveries per body
+	tracked     map[string]int              // deliveries per body
+	progress    map[*Delivery]func() []byte // see KeepProgress
 	claims      int64
 	abandonedAt time.Time // see AbandonMove
 }

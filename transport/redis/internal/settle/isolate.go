@@ -74,3 +74,20 @@ func (s *Settler) isolate(d *lease.Delivery, counted []byte) (*core.Delivery, er
 	isolated.Native = isolated
 	return &isolated.Delivery, nil
 }
+
+// StoreProgress puts their latest checkpoints into the jobs that are about to be requeued without a settlement.
+// It queues that work, which Close waits for. After an error, the others keep their bodies.
+func (s *Settler) StoreProgress(ctx context.Context) {
+	s.enqueue(func() {
+		for d, latest := range s.leases.Current().TakeProgress() {
+			body := latest()
+			if body == nil || ctx.Err() != nil {
+				continue
+			}
+			_, err := s.isolate(d, body)
+			if err != nil && !d.Removed {
+				return
+			}
+		}
+	})
+}

@@ -158,6 +158,7 @@ func (s *Settler) record(d *lease.Delivery, code byte, message string) error {
 	switch code {
 	case script.OK, script.NotFound:
 		d.Removed = true
+		d.ForgetProgress()
 		if code == script.NotFound {
 			d.Result = core.ErrStale
 		}
