@@ -36,7 +36,7 @@ func crashRedelivers(k *kit) {
 	d := k.open()
 	k.publish(d, k.jobs(5, "job", "kit.job")...)
 	held := k.receive(k.source(d, nopNotices{}), 5)
-	k.h.Crash(k, d)
+	k.crash(d)
 	s := k.source(k.open(), nopNotices{})
 	again := k.receiveWithin(s, 5, k.limits.Recovery+k.limits.Patience)
 	if got, want := sorted(ids(again)), sorted(ids(held)); !slices.Equal(got, want) {
@@ -58,7 +58,7 @@ func crashIncrementsFound(k *kit) {
 		d := k.open()
 		got := k.receiveWithin(k.source(d, nopNotices{}), 2, k.limits.Recovery+k.limits.Patience)
 		k.checkFound(got, crashed)
-		k.h.Crash(k, d)
+		k.crash(d)
 	}
 	s := k.source(k.open(), nopNotices{})
 	got := k.receiveWithin(s, 2, k.limits.Recovery+k.limits.Patience)
@@ -84,7 +84,7 @@ func retryClearsCount(k *kit) {
 	d := k.open()
 	k.publish(d, k.job("job", "kit.job"))
 	k.receive(k.source(d, nopNotices{}), 1)
-	k.h.Crash(k, d)
+	k.crash(d)
 	s := k.source(k.open(), nopNotices{})
 	got := k.receiveWithin(s, 1, k.limits.Recovery+k.limits.Patience)[0]
 	k.mustSettle(s, core.Settlement{D: got, Verdict: core.VerdictRetry, Next: k.next(got)})
@@ -174,7 +174,7 @@ func isolateSurvivesCrash(k *kit) {
 		k.Errorf("%d messages after Isolate, want 1", n)
 	}
 	k.checkCrashes(alone, 1)
-	k.h.Crash(k, d)
+	k.crash(d)
 	next := k.source(k.open(), nopNotices{})
 	again := k.receiveWithin(next, 1, k.limits.Recovery+k.limits.Patience)[0]
 	k.checkCrashes(again, 1)

@@ -95,7 +95,7 @@ func delayedOutliveCrashes(k *kit) {
 	}
 	k.send(first, msgs...)
 	k.source(first, nopNotices{})
-	k.h.Crash(k, first)
+	k.crash(first)
 	for round := range 3 {
 		w := k.start(handlers{"kit.job": succeed})
 		k.awaitLedger("some delayed jobs run", k.limits.Recovery+k.limits.Patience, func(l *ledger) bool {

@@ -220,7 +220,7 @@ func keysTurnedOff(k *kit) {
 	crashing := k.open()
 	k.publish(crashing, slices.Concat(k.jobsOf("a", 600), k.jobsOf("b", 3))...)
 	k.receiveExactly(k.source(crashing, nopNotices{}), "a-0", "b-0")
-	k.h.Crash(k, crashing)
+	k.crash(crashing)
 	k.withoutKeys(func() { k.start(handlers{"kit.job": succeed}) })
 	k.awaitFinished(k.limits.Recovery + k.limits.Patience)
 	k.awaitEmpty()

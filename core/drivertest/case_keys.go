@@ -271,7 +271,7 @@ func crashKeepsOrder(k *kit) {
 	k.publish(crashing, k.jobsOf("a", 3)...)
 	k.receiveExactly(k.source(crashing, nopNotices{}), "a-0")
 	survivor := k.source(k.open(), nopNotices{})
-	k.h.Crash(k, crashing)
+	k.crash(crashing)
 	ds := k.receiveWithin(survivor, 1, k.limits.Recovery+k.limits.Late)
 	if idOf(ds[0].Body) != "a-0" || ds[0].Found.N != 1 {
 		k.Errorf("received %v after %d crashes, want a-0 after one", ids(ds), ds[0].Found.N)

@@ -81,7 +81,7 @@ func gapIsKept(k *kit) {
 	if seen[gap.Lane] < 3 {
 		k.Fatalf("nothing came after %s on its lane", idOf(gap.Body))
 	}
-	k.h.Crash(k, d)
+	k.crash(d)
 	next := k.source(k.open(), nopNotices{})
 	again := k.receiveWithin(next, 1, k.limits.Recovery+k.limits.Patience)[0]
 	if idOf(again.Body) != idOf(gap.Body) {

@@ -68,7 +68,7 @@ func settledIsDurable(k *kit) {
 		core.Settlement{D: ds[2], Verdict: core.VerdictDefer, Next: ds[2].Body, Delay: time.Hour},
 		core.Settlement{D: ds[3], Verdict: core.VerdictDead, Dead: k.deadRecord(ds[3])},
 	)
-	k.h.Crash(k, d)
+	k.crash(d)
 	held := k.h.Held(k, k.b)
 	if len(held.Delayed) != 2 || len(held.Dead) != 1 || held.Waiting() != 2 {
 		k.Errorf("after a crash there are %d delayed, %d dead and %d other messages, want 2, 1 and 0",

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -21,6 +22,8 @@ type kit struct {
 	b      core.Binding
 	ledger *ledger
 	ctx    context.Context // cancelled before the cleanups run
+	// hasCrashed spares the cleanups from waiting for a driver that can no longer reach its broker.
+	hasCrashed atomic.Bool
 }
 
 func newKit(t testing.TB, h Harness) *kit {
@@ -62,6 +65,9 @@ func (k *kit) closeLater(closeFn func(context.Context) error) {
 	k.Cleanup(func() {
 		ctx, cancel := k.cleanupContext()
 		defer cancel()
+		if k.hasCrashed.Load() {
+			defer time.AfterFunc(2*time.Second, cancel).Stop()
+		}
 		_ = closeFn(ctx)
 	})
 }
@@ -69,6 +75,13 @@ func (k *kit) closeLater(closeFn func(context.Context) error) {
 // cleanupContext returns a context that is still usable after k.ctx is cancelled.
 func (k *kit) cleanupContext() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.Background(), k.limits.Patience)
+}
+
+// crash simulates SIGKILL of a driver's process.
+func (k *kit) crash(d core.Driver) {
+	k.Helper()
+	k.hasCrashed.Store(true)
+	k.h.Crash(k, d)
 }
 
 func (k *kit) port(d core.Driver) core.PublishPort {

@@ -85,7 +85,7 @@ func (w *worker) drain() error {
 // crash simulates SIGKILL of the worker.
 func (w *worker) crash() {
 	w.k.Helper()
-	w.k.h.Crash(w.k, w.d)
+	w.k.crash(w.d)
 	w.abort()
 }
 
