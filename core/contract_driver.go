@@ -134,6 +134,8 @@ type Subscriber struct {
 	Handlers []string
 	// Peers are the groups of the config's other processes that read the same messages.
 	Peers []string
+	// Topics has the Peers that subscribe to each of the process's topics, by the topic's name at the broker.
+	Topics map[string][]string
 }
 
 // Validate returns a *SetupError if the binding names no queue. Drivers call it

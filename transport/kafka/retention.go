@@ -3,9 +3,11 @@ package kafka
 import (
 	"context"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/base/wait"
 	"github.com/goconsumer/consumer/internal/brokerops"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
@@ -18,6 +20,24 @@ var (
 	_ brokerops.Retainer = (*Driver)(nil)
 	_ brokerops.Trimmer  = (*Driver)(nil)
 )
+
+// firstCleaning spares a command that publishes once.
+const firstCleaning = 3 * time.Second
+
+// startCleaning applies the retention to a topic of events, because it may have only other programs as subscribers.
+func startCleaning(ctx context.Context, cfg *queue.Config) (stop func()) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	var cleaning sync.WaitGroup
+	cleaning.Go(func() {
+		for pause := firstCleaning; wait.Sleep(ctx, pause); {
+			pause = retention.Try(ctx, cfg)
+		}
+	})
+	return func() {
+		cancel()
+		cleaning.Wait()
+	}
+}
 
 // CheckTrimming implements brokerops.Trimmer.
 func (d *Driver) CheckTrimming(ctx context.Context, b core.Binding) (findings []transport.Finding, err error) {

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testkafka"
@@ -100,12 +101,19 @@ func TestJobsOutlastTheBrokersRetentionUntilTheyAreFinished(t *testing.T) {
 	server := testkafka.StartSecured(t, "log.retention.ms=2000", "log.retention.check.interval.ms=200", "log.initial.task.delay.ms=0")
 	plain := testqueue.NewOn(t, server.Server, 1, kafka.Options{})
 	q := withCreatedTopic(inGroup(plain, ""))
+	events := inGroup(plain, "")
+	events.Topic = eventsOf(plain, kafka.Options{}).Queue
+	openPort(plain, eventsOf(plain, kafka.Options{Partitions: 1}))
 	pushAged(q, 0, 20)
+	pushAged(events, 0, 20)
 	pushAged(plain, 0, 20)
 	testqueue.Eventually(t, "the broker has emptied a topic that we have not created", func() bool { return logStart(q, plain.Topic) == 20 })
 	finishAndStop(q, 15)
 	q.Open()
 	testqueue.Eventually(t, "a worker has deleted the finished jobs", func() bool { return logStart(q, q.Topic) == 15 })
+	if start := logStart(q, events.Topic); start != 0 {
+		t.Errorf("the broker has deleted %d events", start)
+	}
 
 	t.Run("with the documented ACLs", func(t *testing.T) { cleanerACLs(t, server) })
 }
@@ -204,4 +212,87 @@ func TestAnExistingTopicIsNeitherChangedNorTrimmed(t *testing.T) {
 	if got := q.Server.TopicConfigs(t, q.Topic)["retention.ms"]; got != "-1" {
 		t.Errorf("retention.ms is %s", got)
 	}
+}
+
+// subscriberOf returns a process with a queue of its own. Its peers subscribe to the topic too.
+func subscriberOf(t *testing.T, events core.Binding, peers ...string) *testqueue.Queue {
+	q := withCreatedTopic(testqueue.New(t, 1, kafka.Options{}))
+	q.Subscribed = []core.Binding{events}
+	q.Subscriber = core.Subscriber{Peers: peers, Topics: map[string][]string{events.Queue: peers}}
+	return q
+}
+
+// agedEvents returns a topic that a publisher has created, and a queue that stands for it.
+func agedEvents(t *testing.T, n int) (core.Binding, *testqueue.Queue) {
+	q := testqueue.New(t, 1, kafka.Options{})
+	events := eventsOf(q, kafka.Options{Partitions: 1})
+	testenv.Must(t, q.NewDriver().ApplyTopology(t.Context(), events))
+	q.Topic = events.Queue
+	pushAged(q, month, n)
+	return events, q
+}
+
+// wantEventsFrom applies the retention now, as the topic's publisher.
+func wantEventsFrom(q *testqueue.Queue, events core.Binding, want int64) {
+	q.Helper()
+	cfg := q.NewDriver().ConfigOf(q.T, events)
+	pause := retention.Try(q.Context(), cfg)
+	if got := logStart(q, events.Queue); got != want || pause != retention.Interval {
+		q.Fatalf("the events start at %d, want %d; the next try is in %s, and the log is %s", got, want, pause, q.Logs)
+	}
+}
+
+func TestEventsStayUntilEverySubscriberHasFinishedThem(t *testing.T) {
+	t.Parallel()
+	events, topic := agedEvents(t, 6)
+	mail := subscriberOf(t, events)
+	billing := subscriberOf(t, events, mail.Options.Group)
+	s, _, _ := billing.Open()
+	billing.Done(s, billing.Receive(s, 6)...)
+	testqueue.Eventually(t, "billing has named its peer", func() bool {
+		state, err := billing.LastDriver.ConfigOf(t, billing.Binding()).ReadState(t.Context())
+		return err == nil && state.Owner != nil
+	})
+	wantEventsFrom(topic, events, 0)
+	finishAndStop(mail, 2)
+	expire(mail)
+	wantEventsFrom(topic, events, 2)
+	finishAndStop(mail, 4)
+	testenv.Must(t, applyRetention(billing, billing.LastDriver))
+	if got := logStart(topic, events.Queue); got != 6 {
+		t.Errorf("a subscriber leaves the finished events from %d", got)
+	}
+}
+
+func TestAPublisherDeletesTheOldEventsThatOtherProgramsHaveRead(t *testing.T) {
+	t.Parallel()
+	events, topic := agedEvents(t, 5)
+	pushAged(topic, 6*24*time.Hour, 1)
+	commit := func(offset int64) {
+		at := kadm.Offsets{}
+		at.AddOffset(events.Queue, 0, offset, -1)
+		testqueue.Eventually(t, "the commit", func() bool { return topic.Admin.CommitAllOffsets(t.Context(), events.Queue+"-theirs", at) == nil })
+	}
+	commit(3)
+	openPort(topic, events)
+	testqueue.Eventually(t, "the publisher has deleted the events that were read", func() bool { return logStart(topic, events.Queue) == 3 })
+	commit(6)
+	wantEventsFrom(topic, events, 5)
+}
+
+func TestASubscriberKeepsNoRecordsOfTopicsThatItDoesNotRead(t *testing.T) {
+	t.Parallel()
+	events, topic := agedEvents(t, 2)
+	billing := subscriberOf(t, events, "mail")
+	pushAged(billing, month, 3)
+	finishAndStop(billing, 5)
+	wantLogStart(billing, 3)
+
+	billing.Subscribed = nil
+	billing.Subscriber = core.Subscriber{}
+	pushAged(topic, month, 2)
+	pushAged(billing, month, 1)
+	finishAndStop(billing, 1)
+	expire(billing)
+	wantEventsFrom(topic, events, 4)
 }

@@ -84,7 +84,11 @@ func (d *Driver) subscribedOf(b core.Binding, o Options) (subscribed []topics.Ev
 }
 
 // topicPublisher produces events. Unlike a publisher, it cannot revive a job.
-type topicPublisher struct{ records *publisher }
+type topicPublisher struct {
+	records *publisher
+	// stopCleaning returns once the cleaning has ended.
+	stopCleaning func()
+}
 
 func (d *Driver) openTopic(ctx context.Context, cfg *queue.Config) (core.PublishPort, error) {
 	info, err := ensureToPublish(cfg, func(adm *cluster.Admin) (topics.Info, error) { return cfg.Event().Ensure(ctx, adm) })
@@ -95,7 +99,7 @@ func (d *Driver) openTopic(ctx context.Context, cfg *queue.Config) (core.Publish
 	client := *cfg.Cluster
 	client.Overrides = append(slices.Clone(client.Overrides), kgo.RecordPartitioner(producer.PartitionerOf(o.Partitioner)))
 	sender := producer.NewSender(&client, cfg.Binding, nil, info.MaxBytes, producer.PublishTimeout)
-	return topicPublisher{&publisher{driver: d, cfg: cfg, sender: sender}}, nil
+	return topicPublisher{&publisher{driver: d, cfg: cfg, sender: sender}, startCleaning(ctx, cfg)}, nil
 }
 
 // Publish implements core.PublishPort.
@@ -125,4 +129,7 @@ func (p topicPublisher) record(m core.Message) *kgo.Record {
 }
 
 // Close implements core.PublishPort.
-func (p topicPublisher) Close(ctx context.Context) error { return p.records.Close(ctx) }
+func (p topicPublisher) Close(ctx context.Context) error {
+	p.stopCleaning()
+	return p.records.Close(ctx)
+}

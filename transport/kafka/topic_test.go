@@ -12,6 +12,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/eventformat"
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/transport"
 	"github.com/goconsumer/consumer/transport/kafka"
@@ -174,6 +175,50 @@ func TestSubscriberWithANewNameAndQueueIsRefused(t *testing.T) {
 	rename, err := q.NewDriver().FindRename(t.Context(), renamed)
 	if err != nil || rename == nil || !strings.Contains(rename.Choices, q.Options.Group+`" to resume`) {
 		t.Errorf("got %+v, %v", rename, err)
+	}
+}
+
+func TestSubscriberWithTheNameOfAnotherTeamsIsRefused(t *testing.T) {
+	t.Parallel()
+	first, second := testqueue.New(t, 1, kafka.Options{}), testqueue.New(t, 1, kafka.Options{})
+	events, name := eventsOf(first, kafka.Options{}), first.Options.Group
+	open := func(q *testqueue.Queue, group string) (core.Source, error) {
+		q.Options.Group = group
+		b := bindingWithOptions(q)
+		b.Process = name
+		b.Topics = []core.Binding{events}
+		b.Subscriber = core.Subscriber{MayBeRenamed: true}
+		return q.NewDriver().OpenSource(t.Context(), b, &testqueue.Notices{})
+	}
+	wantRefusal := func(when string) {
+		if _, err := open(second, ""); !setuperr.Is(err) || !strings.Contains(err.Error(), "set kafka.group to a new name") {
+			t.Fatalf("%s, the second gets %v", when, err)
+		}
+	}
+	publishEnvelope(first, openPort(first, events), "a", "{}")
+	s, err := open(first, "")
+	testenv.Must(t, err)
+	first.Done(s, first.Receive(s, 1)...)
+	wantRefusal("while the first runs")
+	first.Close(s)
+	wantRefusal("while the first is down")
+
+	s, err = open(second, name+"-theirs")
+	testenv.Must(t, err)
+	second.Receive(s, 1)
+	second.Close(s)
+	for _, start := range []struct {
+		what  string
+		queue *testqueue.Queue
+		group string
+	}{{"a restart", first, ""}, {"a new queue", second, name}, {"its restart without the key", second, ""}, {"a rollback", first, ""}} {
+		s, err := open(start.queue, start.group)
+		if err != nil {
+			t.Fatalf("%s: %v", start.what, err)
+		}
+		publishEnvelope(first, openPort(first, events), start.what, "{}")
+		start.queue.Done(s, start.queue.Receive(s, 1)...)
+		start.queue.Close(s)
 	}
 }
 

@@ -5,9 +5,11 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"runtime/debug"
+	"slices"
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/base/mask"
+	"github.com/goconsumer/consumer/internal/base/slicex"
 	"github.com/goconsumer/consumer/internal/config"
 	"github.com/goconsumer/consumer/internal/host"
 	"github.com/goconsumer/consumer/internal/shared/address"
@@ -20,9 +22,18 @@ func (b *Book) subscriberOf(p *config.Process) core.Subscriber {
 		return core.Subscriber{}
 	}
 	cfg := b.Config()
-	subscriber := core.Subscriber{MayBeRenamed: cfg.Path != ""} // In Go, a process has the name of its queue.
-	for _, name := range b.Queues.Subscribers(p.Name) {
-		subscriber.Peers = append(subscriber.Peers, b.Queues.Address(cfg.Process(name)).Group)
+	groupOf := func(process string) string { return b.Queues.Address(cfg.Process(process)).Group }
+	peers := b.Queues.Subscribers(p.Name)
+	subscriber := core.Subscriber{
+		MayBeRenamed: cfg.Path != "", // In Go, a process has the name of its queue.
+		Peers:        slicex.Map(peers, groupOf),
+		Topics:       map[string][]string{},
+	}
+	for _, topic := range cfg.TopicsOf(p.Name) {
+		if topic.Topic.IsAtBroker {
+			subscribes := func(peer string) bool { return slices.Contains(topic.Topic.Processes, peer) }
+			subscriber.Topics[topic.Queue] = slicex.Map(slicex.Filter(peers, subscribes), groupOf)
+		}
 	}
 	for _, handler := range describeHandlers(cfg, p) {
 		// Two services may both run "python worker.py", but they rarely share a state store too.

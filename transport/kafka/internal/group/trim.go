@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/goconsumer/consumer/internal/base/wait"
-	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/retention"
 )
@@ -35,23 +34,9 @@ func (s *Source) retentionLoop() {
 		s.mu.Unlock()
 		pause = metadataInterval
 		if isOwner {
-			pause = s.applyRetention()
+			pause = retention.Try(s.ctx, s.latest())
 		}
 	}
-}
-
-// applyRetention returns the time until its next call.
-func (s *Source) applyRetention() time.Duration {
-	ctx, cancel := context.WithTimeout(s.ctx, trimInterval)
-	defer cancel()
-	err := retention.Apply(ctx, s.latest(), s.adm)
-	if err != nil && s.ctx.Err() == nil {
-		s.log.Warn("kafka.trim", "group", s.cfg.Group, "hint", "finished records stay beyond the brokers' default retention", "error", err)
-	}
-	if err != nil && !setuperr.Is(err) {
-		return trimInterval
-	}
-	return retention.Interval
 }
 
 // trim sends DeleteRecords for the offsets committed since the last call. It returns false if

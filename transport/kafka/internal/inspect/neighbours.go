@@ -42,11 +42,10 @@ func diagnoseNeighbours(ctx context.Context, cfg *queue.Config, adm *cluster.Adm
 	return findings
 }
 
-// FindSharedGroup finds a subscriber of another config in the same group, by the due topic that it reads. That is no
-// error, because a deploy that changes the queue looks the same.
+// FindSharedGroup finds a subscriber of another config in the same group, by the due topic that it reads. In a group
+// that the user has chosen, that is no error, because a deploy that changes the queue looks the same.
 func FindSharedGroup(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) (_ transport.Finding, found bool) {
-	isOthersDue := func(topic string) bool { return strings.HasSuffix(topic, ".retry.due") && topic != cfg.Due() }
-	found = len(cfg.Subscribed) > 0 && countReaders(ctx, cfg, adm, isOthersDue) > 0 && countReaders(ctx, cfg, adm, cfg.Subscribes) > 0
+	found = len(cfg.Subscribed) > 0 && countReaders(ctx, cfg, adm, cfg.IsOthersDue) > 0 && countReaders(ctx, cfg, adm, cfg.Subscribes) > 0
 	return transport.Finding{Check: "subscribers", Severity: transport.SeverityWarning,
 		Message:     fmt.Sprintf("group %s also has the workers of another queue than %s", cfg.Group, cfg.Topic),
 		Consequence: "if they are another subscriber, each gets only some of the events", Fix: "give each subscriber its own kafka.group"}, found

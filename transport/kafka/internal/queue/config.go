@@ -87,7 +87,11 @@ func (c *Config) UseAdmin(f func(*cluster.Admin) error) error {
 
 // Owner describes the process for its state topic.
 func (c *Config) Owner() saved.Owner {
-	owner := saved.Owner{Group: c.Group, Handlers: c.Binding.Subscriber.Handlers, Peers: c.Binding.Subscriber.Peers}
+	s := c.Binding.Subscriber
+	owner := saved.Owner{Group: c.Group, Handlers: s.Handlers, Peers: s.Peers, Topics: map[string][]string{}}
+	for _, event := range c.Subscribed {
+		owner.Topics[event.Name] = s.Topics[event.Name]
+	}
 	if !c.HasSeveral() {
 		owner.Topic = c.Topic
 	}

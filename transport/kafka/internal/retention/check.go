@@ -17,12 +17,12 @@ import (
 
 // Check finds the finished records that the group's workers should have deleted by now, and says why they stay.
 func Check(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) (findings []transport.Finding, _ error) {
-	overdue, err := findExpired(ctx, cfg, adm, 2*Interval)
-	if len(overdue) == 0 || !inspect.HasWorker(ctx, cfg, adm) {
+	all, err := findExpired(ctx, cfg, adm, overdue)
+	if len(all) == 0 || !inspect.HasWorker(ctx, cfg, adm) {
 		return nil, err
 	}
 	var undeleted []string
-	for _, e := range overdue {
+	for _, e := range all {
 		readers, err := readersOf(ctx, cfg, adm, e.topic)
 		if err != nil && !setuperr.Is(err) {
 			return findings, err

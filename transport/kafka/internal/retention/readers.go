@@ -52,7 +52,7 @@ func readersOf(ctx context.Context, cfg *queue.Config, adm *cluster.Admin, topic
 	if err := r.addCommits(ctx, adm, groups, topic.Topic); err != nil {
 		return nil, cluster.Wrap("fetch the offsets of all groups", err)
 	}
-	r.add(cfg.Binding.Subscriber.Peers...)
+	r.add(cfg.Owner().PeersOn(topic.Topic)...)
 	return r, r.addSaved(ctx, adm, groups, topic)
 }
 
@@ -121,9 +121,10 @@ func (r readers) addSaved(ctx context.Context, adm *cluster.Admin, groups kadm.L
 		if !strings.HasSuffix(name, topics.StateSuffix) {
 			continue
 		}
-		// A process with a list or a pattern names its topics after another queue. While it runs, it has commits.
+		// A subscriber, or a process with a list or a pattern, names its topics after another queue. While it runs, it
+		// has commits in each topic that it reads.
 		isOfQueue := strings.Contains("."+name, "."+topic.Topic+".")
-		if !isOfQueue && isRunning(groups, name) {
+		if !isOfQueue && r.runsElsewhere(groups, name) {
 			continue
 		}
 		state, err := saved.Read(ctx, adm, name)
@@ -136,9 +137,10 @@ func (r readers) addSaved(ctx context.Context, adm *cluster.Admin, groups kadm.L
 	return nil
 }
 
-func isRunning(groups kadm.ListedGroups, stateTopic string) bool {
+// runsElsewhere reports whether the group of a state topic has members, and is not among the readers.
+func (r readers) runsElsewhere(groups kadm.ListedGroups, stateTopic string) bool {
 	for name, group := range groups {
-		if group.State == "Stable" && strings.HasSuffix(stateTopic, "."+name+topics.StateSuffix) {
+		if group.State == "Stable" && r[name] == nil && strings.HasSuffix(stateTopic, "."+name+topics.StateSuffix) {
 			return true
 		}
 	}
@@ -147,9 +149,11 @@ func isRunning(groups kadm.ListedGroups, stateTopic string) bool {
 
 func (r readers) addState(state *saved.State, stateTopic string, topic kadm.TopicDetail) {
 	owner := cmp.Or(state.Owner, &saved.Owner{Group: strings.TrimSuffix(stateTopic, topics.StateSuffix)})
-	if owner.Topic == topic.Topic {
+	if owner.Names(topic.Topic) {
 		r.add(owner.Group)
-		r.add(owner.Peers...)
+		r.add(owner.PeersOn(topic.Topic)...)
+	} else if owner.Topic != "" { // A position is left from an earlier subscription.
+		return
 	}
 	for number := range topic.Partitions {
 		if commit, isSaved := state.Commit(topic.Topic, topic.ID, number); isSaved {

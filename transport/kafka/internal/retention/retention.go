@@ -1,5 +1,6 @@
 // Package retention deletes the records that are older than the brokers' default retention and finished. It applies to
-// a group's retry topics, and to the job topics that this driver has created, from which Kafka itself deletes nothing.
+// a group's retry topics, and to the topics of jobs and events that this driver has created, from which Kafka itself
+// deletes nothing.
 package retention
 
 import (
@@ -10,17 +11,47 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/goconsumer/consumer/internal/shared/setuperr"
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/queue"
 	"github.com/goconsumer/consumer/transport/kafka/internal/topics"
 )
 
-// Interval is the time between two calls of Apply by a group.
-const Interval = time.Hour
+const (
+	// Interval is the time between two calls of Apply by a group, or by a publisher of events.
+	Interval = time.Hour
+	// After overdue, a worker would have deleted a record.
+	overdue = 2 * Interval
+	// timeout limits a call of Try, and is the pause after a fault that may pass.
+	timeout = time.Minute
+)
 
-// Apply deletes what it can, and returns one of the errors.
+// Try is Apply with a timeout. It logs an error, and returns the time until its next call.
+func Try(ctx context.Context, cfg *queue.Config) time.Duration {
+	limited, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	adm, release, err := cfg.Shared.Admin.Use()
+	if err == nil {
+		defer release()
+		err = Apply(limited, cfg, adm)
+	}
+	if err != nil && ctx.Err() == nil {
+		cfg.Binding.Logger.Warn("kafka.trim", "hint", "finished records stay beyond the brokers' default retention", "error", err)
+	}
+	if err != nil && !setuperr.Is(err) {
+		return timeout
+	}
+	return Interval
+}
+
+// Apply deletes what it can, and returns one of the errors. A publisher of events deletes only overdue records, so it
+// has nothing to do if one of our workers subscribes.
 func Apply(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) error {
-	all, err := findExpired(ctx, cfg, adm, 0)
+	var grace time.Duration
+	if cfg.Binding.IsTopic {
+		grace = overdue
+	}
+	all, err := findExpired(ctx, cfg, adm, grace)
 	for _, e := range all {
 		err = cmp.Or(e.deleteFinished(ctx, cfg, adm), err)
 	}
@@ -36,11 +67,11 @@ type expired struct {
 
 // findExpired leaves out the records whose retention has ended less than grace ago.
 func findExpired(ctx context.Context, cfg *queue.Config, adm *cluster.Admin, grace time.Duration) (all []expired, _ error) {
-	state, err := cfg.Describe(ctx, adm, topics.Periodic())
+	state, names, err := describe(ctx, cfg, adm)
 	if err != nil {
 		return nil, err
 	}
-	names := slices.DeleteFunc(cfg.Consumed(state.Details), func(name string) bool {
+	names = slices.DeleteFunc(names, func(name string) bool {
 		return !state.Details.Has(name) || (cfg.IsJobTopic(name) && !state.IsManaged(name))
 	})
 	if len(names) == 0 || state.DefaultRetention(names[0]) == 0 {
@@ -54,9 +85,11 @@ func findExpired(ctx context.Context, cfg *queue.Config, adm *cluster.Admin, gra
 	if err := cmp.Or(err, starts.Error()); err != nil {
 		return nil, cluster.Wrap("list start offsets", err)
 	}
-	own, err := cfg.Positions(ctx, adm)
-	if err != nil {
-		return nil, cluster.Wrap("fetch the offsets of group "+cfg.Group, err)
+	own := young.Offsets() // A publisher has no group.
+	if !cfg.Binding.IsTopic {
+		if own, err = cfg.Positions(ctx, adm); err != nil {
+			return nil, cluster.Wrap("fetch the offsets of group "+cfg.Group, err)
+		}
 	}
 	for _, name := range names {
 		e := expired{topic: state.Details[name], start: map[int32]int64{}, end: map[int32]int64{}}
@@ -72,6 +105,16 @@ func findExpired(ctx context.Context, cfg *queue.Config, adm *cluster.Admin, gra
 		}
 	}
 	return all, nil
+}
+
+// describe returns the topics that a process reads, or the one of a publisher of events.
+func describe(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) (state topics.State, names []string, err error) {
+	if cfg.Binding.IsTopic {
+		state, err = cfg.Event().Describe(ctx, adm)
+		return state, []string{cfg.Topic}, err
+	}
+	state, err = cfg.Describe(ctx, adm, topics.Periodic())
+	return state, cfg.Consumed(state.Details), err
 }
 
 func (e expired) deleteFinished(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) error {

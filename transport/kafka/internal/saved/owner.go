@@ -2,8 +2,12 @@ package saved
 
 import (
 	"encoding/json"
+	"maps"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/goconsumer/consumer/internal/base/slicex"
 )
 
 const ownerKind = "owner"
@@ -15,6 +19,22 @@ type Owner struct {
 	Topic    string   `json:"topic,omitempty"`
 	Handlers []string `json:"handlers,omitempty"`
 	Peers    []string `json:"peers,omitempty"`
+	// Topics has the topics of events that the process subscribes to, each with the Peers that do so too.
+	Topics map[string][]string `json:"topics,omitempty"`
+}
+
+// Names reports whether a topic is the process's job topic, or one that it subscribes to.
+func (o Owner) Names(topic string) bool {
+	_, subscribes := o.Topics[topic]
+	return subscribes || topic == o.Topic
+}
+
+// PeersOn returns the Peers that may read one of the process's topics. A subscriber reads only the topics that list it.
+func (o Owner) PeersOn(topic string) []string {
+	subscribers := slices.Concat(slices.Collect(maps.Values(o.Topics))...)
+	return slicex.Filter(o.Peers, func(peer string) bool {
+		return slices.Contains(o.Topics[topic], peer) || !slices.Contains(subscribers, peer)
+	})
 }
 
 // Record returns the record that stores o in a state topic.

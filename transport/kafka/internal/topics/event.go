@@ -14,8 +14,7 @@ import (
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 )
 
-// Event is a topic of events, which belongs to no process. It is created with the brokers' default retention, because
-// none of our workers may read it, and only those could delete its finished records.
+// Event is a topic of events, which belongs to no process. It is created with ManagedRetention.
 type Event struct {
 	Name    string
 	Declare string
@@ -68,7 +67,9 @@ func (e Event) Create(ctx context.Context, adm *cluster.Admin) (warning string, 
 	t := e.set()
 	return t.withReplication(ctx, adm, func(ctx context.Context, adm *cluster.Admin, replication int16, settings map[string]*string) error {
 		settings = maps.Clone(settings)
-		settings[ConfigCleanup] = new("delete")
+		for name, value := range t.jobTopicSettings() {
+			settings[name] = &value
+		}
 		if _, err := t.createEach(ctx, adm, nil, int32(cmp.Or(e.Partitions, -1)), replication, settings, e.Name); err != nil {
 			return err
 		}
@@ -78,7 +79,7 @@ func (e Event) Create(ctx context.Context, adm *cluster.Admin) (warning string, 
 
 // Object describes the topic with the settings that it is created with.
 func (e Event) Object() transport.Object {
-	settings := map[string]string{ConfigCleanup: "delete"}
+	settings := e.set().jobTopicSettings()
 	if e.Partitions > 0 {
 		settings["partitions"] = strconv.Itoa(e.Partitions)
 	}

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// ManagedRetention is the retention.ms of a job topic that this driver creates: about 1,000 years. It also marks the
-// topic as one whose finished records package retention deletes, which -1 could not, because that is the choice of
+// ManagedRetention is the retention.ms of a topic of jobs or events that this driver creates: about 1,000 years. It marks
+// the topic as one whose finished records package retention deletes, which -1 could not, because that is the choice of
 // those who keep all records. So the mark arises with the topic, and ends when somebody sets another retention.
 const ManagedRetention = "31415926535897"
 

@@ -73,6 +73,11 @@ func (t Set) retryPrefix() string { return t.Prefix() + ".retry." }
 // Due is the topic of jobs that are due within the smallest tier. They run from there.
 func (t Set) Due() string { return t.retryPrefix() + "due" }
 
+// IsOthersDue reports whether a topic is the Due of another process.
+func (t Set) IsOthersDue(topic string) bool {
+	return strings.HasSuffix(topic, ".retry.due") && topic != t.Due()
+}
+
 // Tier is the topic of jobs that wait for the given delay tier.
 func (t Set) Tier(step time.Duration) string { return t.retryPrefix() + units.FormatDuration(step) }
 
