@@ -94,7 +94,9 @@ quick_tests+='|^TestRealBrokers$/^(PostgreSQL|Redis)$'
 long_tests='^Test(TablesAnswer.*|.*OnPostgres|Postgres(Store|AnswersLikeMemory)?'
 long_tests+='|.*RandomGraph.*|WorkflowsObeyTheirAuthorsRules|LargeWorkflow.*|Races|SignalSteps|Branches'
 long_tests+='|ManyKeysShareThreeHosts|BacklogKeepsItsKeyBusy|RateLimitPacesJobsWithoutSpendingAttempts'
-long_tests+='|NewJobsPassALargeBurstOfBadOnes|NoJobDiesWhileOthersHaveAttemptsLeft|OutageLeavesNoDeadLetter|OutageWithoutAUsableStore)$'
+long_tests+='|NewJobsPassALargeBurstOfBadOnes|NoJobDiesWhileOthersHaveAttemptsLeft|OutageLeavesNoDeadLetter|OutageWithoutAUsableStore'
+long_tests+='|OneJobThatWaitsForAHandlerIsReportedAfterTheBacklogWarning|AnOutageUsesNoDeferralOfAJobThatWouldBeSkipped'
+long_tests+='|HostsWithDifferentZoneRulesPublishEachTickOnce|SmallMessagesWithLargePayloadsAreNotAllDecodedAtOnce)$'
 
 # packages_with_long_tests spares the part integration from linking all others.
 packages_with_long_tests() {
@@ -132,8 +134,15 @@ part_integration() {
 
 part_race() {
 	packages_except '/consumer/(integration|examples|internal/testenv)(/|$)'
-	go_test -race -short "${packages[@]}"
-	go_test -race -run '^TestConformance$' ./transport/{redis,amqp,kafka,postgres}
+	trade_memory_for_cpu
+	go_test -race -short -p "$packages_at_once" -skip "$long_tests" "${packages[@]}"
+	go_test -race -p "$packages_at_once" -run '^TestConformance$' ./transport/{kafka,postgres,redis,amqp}
+}
+
+# part_simulations has the long tests that the part race leaves out.
+part_simulations() {
+	read -ra packages < <(packages_with_long_tests | xargs)
+	go_test -race -short -run "$long_tests" "${packages[@]}"
 }
 
 listed_parts() { awk '/^[a-z]/ { print $1 }' scripts/parts.txt; }
@@ -217,7 +226,7 @@ provision() {
 	local part listed tier=default environment
 	if [ "$*" = full ]; then
 		read -ra listed < <(listed_parts | xargs)
-		set -- packages "${listed[@]}" modules acceptance containers
+		set -- packages "${listed[@]}" simulations modules acceptance containers
 	fi
 	for part; do
 		declare -F "part_$part" >/dev/null || is_listed "$part" || {

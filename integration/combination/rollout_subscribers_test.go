@@ -35,7 +35,11 @@ const (
 var subscribers = []string{"billing", "mail"}
 
 func TestSubscribersGainAJobType(t *testing.T) {
-	for seed := range max(*seeds/5, 4) {
+	plain := 4
+	if testenv.IsFull() {
+		plain = max(*seeds/5, plain)
+	}
+	for seed := range plain {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
 			wired.Run(t, func(_ *testing.T, w *wired.World) { rollOutType(w, seed, false) })
