@@ -128,7 +128,7 @@ func (h *Host) register(r *core.Registry, cfg *config.Config, process string, en
 		}
 		return r.HandlePool(entry.Pattern, workers)
 	}
-	return r.Handle(entry.Pattern, builtin.Log(h.runner.Logger()))
+	return r.Handle(entry.Pattern, builtin.Log(h.runner.Logger().With("process", process)))
 }
 
 func registerHTTP(r *core.Registry, entry config.Handler, endpoint builtin.HTTPConfig) error {
