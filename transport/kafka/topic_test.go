@@ -220,6 +220,9 @@ func TestSubscriberWithTheNameOfAnotherTeamsIsRefused(t *testing.T) {
 		start.queue.Done(s, start.queue.Receive(s, 1)...)
 		start.queue.Close(s)
 	}
+	if warning := "also has the workers of another queue"; first.Logs.Has(warning) || !second.Logs.Has(warning) {
+		t.Errorf("only the start with a new queue should warn: the first logs %s, and the second %s", first.Logs, second.Logs)
+	}
 }
 
 func TestSubscriberInTheGroupOfAnotherIsWarned(t *testing.T) {

@@ -3,6 +3,7 @@ package inspect
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -42,13 +43,33 @@ func diagnoseNeighbours(ctx context.Context, cfg *queue.Config, adm *cluster.Adm
 	return findings
 }
 
-// FindSharedGroup finds a subscriber of another config in the same group, by the due topic that it reads. In a group
-// that the user has chosen, that is no error, because a deploy that changes the queue looks the same.
+// FindSharedGroup finds a subscriber of another config in the same group. In a group that the user has chosen, that is
+// no error, because a deploy that changes the queue looks the same.
 func FindSharedGroup(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) (_ transport.Finding, found bool) {
-	found = len(cfg.Subscribed) > 0 && countReaders(ctx, cfg, adm, cfg.IsOthersDue) > 0 && countReaders(ctx, cfg, adm, cfg.Subscribes) > 0
+	found, _ = isGroupTaken(ctx, cfg, adm) // The check of permissions reports an error.
+	found = found || hasOtherSubscriber(ctx, cfg, adm)
 	return transport.Finding{Check: "subscribers", Severity: transport.SeverityWarning,
 		Message:     fmt.Sprintf("group %s also has the workers of another queue than %s", cfg.Group, cfg.Topic),
 		Consequence: "if they are another subscriber, each gets only some of the events", Fix: "give each subscriber its own kafka.group"}, found
+}
+
+// isGroupTaken reports whether the group has read the process's events for another queue, and not yet for this one.
+func isGroupTaken(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) (bool, error) {
+	if len(cfg.Subscribed) == 0 {
+		return false, nil
+	}
+	commits, err := cluster.Commits(ctx, adm, cfg.ConsumerGroup())
+	if err != nil || commits[cfg.Due()] != nil {
+		return false, cluster.Wrap("fetch the offsets of group "+cfg.Group, err)
+	}
+	read := slices.Collect(maps.Keys(commits))
+	hasRun := slices.ContainsFunc(read, cfg.IsOthersDue) && slices.ContainsFunc(read, cfg.Subscribes)
+	return hasRun || hasOtherSubscriber(ctx, cfg, adm), nil
+}
+
+// hasOtherSubscriber looks at the group's members. A subscriber is known by the due topic that it reads.
+func hasOtherSubscriber(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) bool {
+	return len(cfg.Subscribed) > 0 && countReaders(ctx, cfg, adm, cfg.IsOthersDue) > 0 && countReaders(ctx, cfg, adm, cfg.Subscribes) > 0
 }
 
 // HasWorker reports whether a member of the group reads the due topic, as no other program's consumer does.

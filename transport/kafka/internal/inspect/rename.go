@@ -28,8 +28,16 @@ func FindRename(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) (*ad
 	}
 	ctx, cancel := cluster.WithTimeout(ctx)
 	defer cancel()
-	if taken, err := findTakenGroup(ctx, cfg, adm); taken != nil || err != nil {
-		return taken, err
+	isTaken, err := isGroupTaken(ctx, cfg, adm)
+	if err != nil {
+		return nil, err
+	}
+	if isTaken {
+		return &address.Rename{
+			Problem: fmt.Sprintf("process %s would join group %q, which reads its events for another queue than %s", cfg.Binding.Process, cfg.Group, cfg.Topic),
+			Choices: fmt.Sprintf("if that is another subscriber, set kafka.group to a new name; if you have changed the queue or own_prefix, "+
+				"set kafka.group: %q to resume there, and take over the old queue's jobs and retries with consumer move", cfg.Group),
+		}, nil
 	}
 	positions, err := cfg.Positions(ctx, adm)
 	if err != nil || len(positions) > 0 {
@@ -40,28 +48,8 @@ func FindRename(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) (*ad
 		return nil, err
 	}
 	return &address.Rename{
-		Problem: fmt.Sprintf("process %s would start the new group %q, although group %q has run the jobs of queue %s", cfg.Binding.Process, cfg.Group, earlier, cfg.Topic),
+		Problem: fmt.Sprintf("process %s would start the new group %q, although group %q has run the same messages with one of its handlers", cfg.Binding.Process, cfg.Group, earlier),
 		Choices: fmt.Sprintf("if you have renamed the process, set kafka.group: %q to resume there; if it is a new subscriber, set kafka.group: %q to read from kafka.start", earlier, cfg.Group),
-	}, nil
-}
-
-// findTakenGroup returns nil unless the group has read the process's events for another queue, and not yet for this one.
-func findTakenGroup(ctx context.Context, cfg *queue.Config, adm *cluster.Admin) (*address.Rename, error) {
-	if len(cfg.Subscribed) == 0 {
-		return nil, nil
-	}
-	commits, err := cluster.Commits(ctx, adm, cfg.ConsumerGroup())
-	if err != nil || commits[cfg.Due()] != nil {
-		return nil, cluster.Wrap("fetch the offsets of group "+cfg.Group, err)
-	}
-	read := slices.Collect(maps.Keys(commits))
-	hasRun := slices.ContainsFunc(read, cfg.IsOthersDue) && slices.ContainsFunc(read, cfg.Subscribes)
-	if _, runs := FindSharedGroup(ctx, cfg, adm); !hasRun && !runs {
-		return nil, nil
-	}
-	return &address.Rename{
-		Problem: fmt.Sprintf("process %s would join group %q, which reads its events for another queue than %s", cfg.Binding.Process, cfg.Group, cfg.Topic),
-		Choices: fmt.Sprintf("if that is another subscriber, set kafka.group to a new name; if you have changed the queue or own_prefix, set kafka.group: %q to resume there", cfg.Group),
 	}, nil
 }
 

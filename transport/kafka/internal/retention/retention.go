@@ -87,7 +87,8 @@ func findExpired(ctx context.Context, cfg *queue.Config, adm *cluster.Admin, gra
 	}
 	own := young.Offsets() // A publisher has no group.
 	if !cfg.Binding.IsTopic {
-		if own, err = cfg.Positions(ctx, adm); err != nil {
+		own, err = cfg.Positions(ctx, adm)
+		if err != nil {
 			return nil, cluster.Wrap("fetch the offsets of group "+cfg.Group, err)
 		}
 	}
