@@ -23,7 +23,7 @@ func TestTheManualLeadsFromATopicToAHandler(t *testing.T) {
 		}
 	}
 	b.Server.SetTopicConfig(t, in.name, "retention.ms", "-1") // the page's record is old
-	b.Server.Produce(t, record("order.paid", body), record("order.viewed", `{"eventId":"e-2"}`))
+	b.Server.Produce(t, record("order.paid", body), record("user.created", `{"eventId":"e-2"}`))
 
 	// The server is shared, so the topic, the process and the group get unique names.
 	s := &site{CLI: e2e.CLI{Lab: e2e.NewBareLab(t, b), Binary: e2e.Stock}, handler: overHTTP, name: b.Queue("events")}
