@@ -135,7 +135,7 @@ part_integration() {
 part_race() {
 	packages_except '/consumer/(integration|examples|internal/testenv)(/|$)'
 	trade_memory_for_cpu
-	go_test -race -short -p "$packages_at_once" -skip "$long_tests" "${packages[@]}"
+	go_test -race -short -skip "$long_tests" "${packages[@]}"
 	go_test -race -p "$packages_at_once" -run '^TestConformance$' ./transport/{kafka,postgres,redis,amqp}
 }
 
