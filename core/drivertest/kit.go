@@ -22,7 +22,7 @@ type kit struct {
 	b      core.Binding
 	ledger *ledger
 	ctx    context.Context // cancelled before the cleanups run
-	// hasCrashed spares the cleanups from waiting for a driver that can no longer reach its broker.
+	// hasCrashed shortens the cleanups, because a crashed driver cannot reach its broker.
 	hasCrashed atomic.Bool
 }
 
