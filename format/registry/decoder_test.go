@@ -249,32 +249,32 @@ func TestProtobufReferencesAreImports(t *testing.T) {
 }
 
 func TestReferencesAreBounded(t *testing.T) {
-	t.Parallel()
-	fake, d := start(t, nil)
-	var chain, wide, large []testregistry.Reference
-	for i := range maxReferenceDepth + 1 {
-		chain = []testregistry.Reference{fake.AddSubject(fmt.Sprint("chain", i), avroRecord(fmt.Sprint("C", i), `"int"`, chain...))}
-	}
-	for i := range maxReferences + 1 {
-		wide = append(wide, fake.AddSubject(fmt.Sprint("wide", i), avroRecord(fmt.Sprint("W", i), `"int"`)))
-	}
-	for i := range 2 {
-		large = append(large, fake.AddSubject(fmt.Sprint("large", i), testregistry.Schema{Text: strings.Repeat(" ", maxSourceBytes/2) + `"int"`}))
-	}
-	loop := fake.AddSubject("loop", avroRecord("Loop", `"int"`, testregistry.Reference{Subject: "loop", Version: 1}))
-	id := 20
-	for text, references := range map[string][]testregistry.Reference{
-		"its references are more than 32 levels deep": chain,
-		"it has more than 256 references":             wide,
-		"it is larger than 4 MiB":                     large,
-		"its references form a cycle":                 {loop},
-		`it refers to version 3 of subject "gone"`:    {{Subject: "gone", Version: 3}},
-		"in a reference":                              {fake.AddSubject("broken", testregistry.Schema{Text: "{"})},
-	} {
-		id++
-		fake.Add(id, avroRecord("Root", `"int"`, references...))
-		wantError(t, d, core.Origin{Body: framed(uint32(id), "\x00")}, false, "is unusable: "+text)
-	}
+	onVirtualClock(t, func(t *testing.T, fake *testregistry.Registry, d core.Decoder) {
+		var chain, wide, large []testregistry.Reference
+		for i := range maxReferenceDepth + 1 {
+			chain = []testregistry.Reference{fake.AddSubject(fmt.Sprint("chain", i), avroRecord(fmt.Sprint("C", i), `"int"`, chain...))}
+		}
+		for i := range maxReferences + 1 {
+			wide = append(wide, fake.AddSubject(fmt.Sprint("wide", i), avroRecord(fmt.Sprint("W", i), `"int"`)))
+		}
+		for i := range 2 {
+			large = append(large, fake.AddSubject(fmt.Sprint("large", i), testregistry.Schema{Text: strings.Repeat(" ", maxSourceBytes/2) + `"int"`}))
+		}
+		loop := fake.AddSubject("loop", avroRecord("Loop", `"int"`, testregistry.Reference{Subject: "loop", Version: 1}))
+		id := 20
+		for text, references := range map[string][]testregistry.Reference{
+			"its references are more than 32 levels deep": chain,
+			"it has more than 256 references":             wide,
+			"it is larger than 4 MiB":                     large,
+			"its references form a cycle":                 {loop},
+			`it refers to version 3 of subject "gone"`:    {{Subject: "gone", Version: 3}},
+			"in a reference":                              {fake.AddSubject("broken", testregistry.Schema{Text: "{"})},
+		} {
+			id++
+			fake.Add(id, avroRecord("Root", `"int"`, references...))
+			wantError(t, d, core.Origin{Body: framed(uint32(id), "\x00")}, false, "is unusable: "+text)
+		}
+	})
 }
 
 func FuzzDecode(f *testing.F) {

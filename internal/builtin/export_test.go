@@ -2,6 +2,9 @@ package builtin
 
 const KeepTime = keepTime
 
+// WithClient adds the default client.
+func WithClient(cfg HTTPConfig) HTTPConfig { return cfg.withClient() }
+
 // Reservers counts the calls of Reserve that wait.
 func (p *WorkerPool) Reservers() int {
 	p.mu.Lock()

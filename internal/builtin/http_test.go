@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/goconsumer/consumer/core"
@@ -226,42 +227,41 @@ func TestHTTPRequestFailuresRetryWithoutLeakingSecrets(t *testing.T) {
 
 func TestHTTPReusesConnections(t *testing.T) {
 	t.Parallel()
-	const jobs = 80
-	var opened atomic.Int32
-	var together sync.WaitGroup
-	together.Add(jobs)
-	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Header.Get("X-Job-Attempt") == "1" {
+	synctest.Test(t, func(t *testing.T) {
+		const jobs = 80
+		var opened atomic.Int32
+		var together sync.WaitGroup
+		server := httptest.NewTestServer(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			together.Done()
 			together.Wait()
+			fmt.Fprint(w, strings.Repeat("x", 10_000))
+		}))
+		server.Config.ConnState = func(_ net.Conn, s http.ConnState) {
+			if s == http.StateNew {
+				opened.Add(1)
+			}
 		}
-		fmt.Fprint(w, strings.Repeat("x", 10_000))
-	}))
-	server.Config.ConnState = func(_ net.Conn, s http.ConnState) {
-		if s == http.StateNew {
-			opened.Add(1)
+		cfg := builtin.WithClient(builtin.HTTPConfig{URL: "http://127.0.0.1:1", Connections: jobs})
+		cfg.Client.Transport.(*http.Transport).DialContext = server.Client().Transport.(*http.Transport).DialContext
+		defer cfg.Client.CloseIdleConnections()
+		handler := builtin.HTTP(cfg)
+		for range 3 {
+			together.Add(jobs)
+			var all sync.WaitGroup
+			for range jobs {
+				all.Go(func() {
+					if err := handler(t.Context(), decode(t, envelope)); err != nil {
+						t.Errorf("post: %v", err)
+					}
+				})
+			}
+			all.Wait()
+			synctest.Wait() // until every connection is idle
 		}
-	}
-	server.Start()
-	defer server.Close()
-	handler := builtin.HTTP(builtin.HTTPConfig{URL: server.URL, Connections: jobs})
-	for attempt := 1; attempt <= 5; attempt++ {
-		var all sync.WaitGroup
-		for range jobs {
-			all.Go(func() {
-				job := decode(t, envelope)
-				job.Attempt = attempt
-				if err := handler(t.Context(), job); err != nil {
-					t.Errorf("post: %v", err)
-				}
-			})
+		if n := opened.Load(); n != jobs {
+			t.Errorf("%d connections for %d jobs at once", n, jobs)
 		}
-		all.Wait()
-	}
-	// A request may open a connection while another one is just becoming idle.
-	if n := opened.Load(); n > jobs+jobs/2 {
-		t.Errorf("%d connections for %d jobs at once", n, jobs)
-	}
+	})
 }
 
 func TestHTTPDoesNotUseAConnectionThatTheServerIsClosing(t *testing.T) {
