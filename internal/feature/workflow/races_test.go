@@ -2,6 +2,7 @@ package workflow
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
@@ -123,10 +124,11 @@ func testTwoRaces(f *flow) {
 	f.want("running: succeeded skipped succeeded queued queued")
 }
 
-// In the full tier, there are more races than a call sets aside.
+// In the full tier, there are more races than a call sets aside. The embedded Redis needs most of a second of CPU for
+// such a call, so on a busy machine it would time out. The backend lua has the same interpreter and no time limit.
 func testManyRaces(f *flow) {
 	races := 3
-	if testenv.IsFull() {
+	if testenv.IsFull() && !strings.Contains(f.Name(), "/embedded/") {
 		races = tablestore.MaxDeferredRaces + 50
 	}
 	lines := []string{"start", "go0 <start signal=0", "go1 <start signal=0"}
