@@ -63,7 +63,7 @@ func workerWith(name, about string, enable feature) contender {
 			return nil, err
 		}
 		option, free := enable(addr)
-		host := consumer.NewWorker(driver, queue, option, consumer.WithLogger(slog.New(slog.NewJSONHandler(io.Discard, nil))),
+		host := consumer.NewWorker(driver, queue, option, consumer.WithoutStores(), consumer.WithLogger(slog.New(slog.NewJSONHandler(io.Discard, nil))),
 			consumer.WithQueue(queue, consumer.QueueConfig{Concurrency: w.concurrency}))
 		consumer.Handle(host, jobType, w.handle)
 		return background(ctx, host.Run, func() error { return errors.Join(free(), driver.Close(ctx)) }), nil
@@ -81,7 +81,7 @@ func feedWith(ctx context.Context, addr string, enable feature, batch []orderPai
 		return err
 	}
 	option, free := enable(addr)
-	client := consumer.NewClient(driver, option)
+	client := consumer.NewClient(driver, option, consumer.WithoutStores())
 	err = publishOrders(ctx, client, batch)
 	client.Close()
 	return errors.Join(err, free(), driver.Close(ctx))
