@@ -68,3 +68,25 @@ func TestAHandlerThatCanGetNoJobsLogsTheFix(t *testing.T) {
 		})
 	}
 }
+
+func TestAHandlerRunsJobsOfItsTypeFromAnotherQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		broker := drivertest.NewMemory(drivertest.Shape{})
+		client := consumer.NewClient(broker.Open())
+		defer client.Close()
+		if _, err := consumer.Define[[]int]("orders", "t").Publish(t.Context(), client, []int{7}); err != nil {
+			t.Fatal(err)
+		}
+		var got []int
+		worker := consumer.NewWorker(broker.Open(), "orders", consumer.WithLogger(slog.New(slog.DiscardHandler)))
+		consumer.Define[[]int]("mails", "t").Handle(worker, func(_ context.Context, ids []int) error {
+			got = append(got, ids...)
+			return nil
+		})
+		ctx, stop := context.WithTimeout(t.Context(), time.Second)
+		defer stop()
+		if err := worker.Run(ctx); err != nil || !reflect.DeepEqual(got, []int{7}) {
+			t.Errorf("Run = %v, and the handler got %v", err, got)
+		}
+	})
+}
