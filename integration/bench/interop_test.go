@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"maps"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -38,7 +39,13 @@ var (
 	rabbits testrabbit.Package
 )
 
-func TestMain(m *testing.M) { os.Exit(kafkas.Around(rabbits.Around(m)).Run()) }
+func TestMain(m *testing.M) {
+	if slices.Contains(os.Args, "-child") { // A trial starts this program again.
+		main()
+		return
+	}
+	os.Exit(kafkas.Around(rabbits.Around(m)).Run())
+}
 
 const traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 
