@@ -77,10 +77,6 @@ func kafkaMutants() []mutant {
 			old: "if errors.Is(err, kerr.UnknownTopicID) {", new: "if err != nil && err == nil {",
 		},
 		{
-			bug: "Kafka: a KIP-848 static member leaves without its instance id", file: dir + "group/member.go", pkg: pkg, test: "TestStaticMemberRejoinsWithoutARebalance/next",
-			old: "if s.cfg.NextProtocol && m.instanceID", new: "if false && m.instanceID",
-		},
-		{
 			bug: "Kafka: a retry keeps the original timestamp", file: dir + "message/message.go", pkg: pkg, test: "TestRetryKeepsKeyHeadersAndOrigin",
 			old: "c := &kgo.Record{Key: r.Key, Value: body, Headers: UserHeaders(r.Headers)}\n	AddHeader(c, HeaderOrigin", new: "c := &kgo.Record{Key: r.Key, Value: body, Timestamp: r.Timestamp, Headers: UserHeaders(r.Headers)}\n	AddHeader(c, HeaderOrigin",
 		},

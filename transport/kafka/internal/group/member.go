@@ -2,13 +2,10 @@ package group
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/goconsumer/consumer/transport/kafka/internal/cluster"
 	"github.com/goconsumer/consumer/transport/kafka/internal/health"
@@ -157,34 +154,9 @@ func (m *member) partitionsLocked(yield func(*partition) bool) {
 // close leaves the group and closes the client. It stops waiting for brokers when ctx ends.
 func (m *member) close(ctx context.Context) {
 	s := m.source
-	id, _ := m.client.GroupMetadata()
-	err := m.client.LeaveGroupContext(ctx)
-	if s.cfg.NextProtocol && m.instanceID != "" && id != "" {
-		err = m.leaveStatic(ctx, id)
-	}
-	if err != nil {
+	if err := m.client.LeaveGroupContext(ctx); err != nil {
 		s.log.Warn("kafka.leave", "group", s.cfg.ConsumerGroup(), "error", err)
 	}
 	m.abort()
 	m.client.Close()
-}
-
-// leaveStatic sends the KIP-848 heartbeat with which a static member leaves and keeps its
-// assignment for one session timeout. The client's own request omits the instance id and is
-// rejected, which would lock out a restarted member until the session expires.
-func (m *member) leaveStatic(ctx context.Context, memberID string) error {
-	const staticLeaveEpoch = -2
-	req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-	req.Group = m.source.cfg.ConsumerGroup()
-	req.MemberID = memberID
-	req.InstanceID = &m.instanceID
-	req.MemberEpoch = staticLeaveEpoch
-	resp, err := req.RequestWith(ctx, m.client)
-	if err == nil {
-		err = kerr.ErrorForCode(resp.ErrorCode)
-	}
-	if errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.GroupIDNotFound) { // the session has expired
-		return nil
-	}
-	return err
 }
