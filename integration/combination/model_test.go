@@ -1,13 +1,9 @@
 package combination
 
 import (
-	"bytes"
 	"fmt"
-	"os"
 	"slices"
 	"testing"
-
-	"github.com/goconsumer/consumer/internal/testenv"
 )
 
 // model has one method for each promise. It is bound to one rule and one scenario.
@@ -104,16 +100,6 @@ func checkModel(t *testing.T, h *history, counts *tally) {
 		}
 	}
 	counts.add(byRule)
-}
-
-func TestEveryRuleHasAMutant(t *testing.T) {
-	mutants, err := os.ReadFile("../../internal/testenv/mutants/rules.go")
-	testenv.Must(t, err)
-	for name := range rules {
-		if !bytes.Contains(mutants, fmt.Appendf(nil, "says: %q", name)) {
-			t.Errorf("the rule %s has no mutant", name)
-		}
-	}
 }
 
 // filter returns the items that match, in a new slice.

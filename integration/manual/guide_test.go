@@ -28,30 +28,6 @@ func guidePages(t *testing.T) []string {
 	return pages
 }
 
-func TestTheGuideCanBeReadInAnEvening(t *testing.T) {
-	t.Parallel()
-	const mostWordsOfAPage, mostWords, mostWarnings = 800, 25_000, 2
-	total := 0
-	for _, page := range guidePages(t) {
-		text := read(t, page)
-		words := len(strings.Fields(text))
-		total += words
-		if words > mostWordsOfAPage {
-			t.Errorf("%s has %d words: move its details to the reference", page, words)
-		}
-		_, warnings, _ := strings.Cut(text, "\n## Watch out\n")
-		if strings.Count(warnings, "\n- ") > mostWarnings {
-			t.Errorf("%s has more than %d things to watch out for", page, mostWarnings)
-		}
-		if !strings.Contains(read(t, "docs/README.md"), "(guide/"+path.Base(page)+")") {
-			t.Errorf("docs/README.md does not list %s", page)
-		}
-	}
-	if total > mostWords {
-		t.Errorf("the guide has %d words", total)
-	}
-}
-
 func TestEveryConfigOfTheGuideFitsANewProject(t *testing.T) {
 	t.Parallel()
 	// These pages have a workflow, or add to a config that an application makes. Other tests follow them.

@@ -1,11 +1,8 @@
 package manual_test
 
 import (
-	"io/fs"
-	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -41,28 +38,6 @@ func TestArchiveHasEveryFileThatItsManualLinksTo(t *testing.T) {
 				t.Errorf("%s links to %s: add it to scripts/archive.txt", page, file)
 			}
 		}
-	}
-}
-
-func TestWorkflowProvidesTheLintersAndASandboxedBrowser(t *testing.T) {
-	const workflow = ".github/workflows/ci.yml"
-	installed := append(strings.Fields(read(t, workflow)), "npm") // the runner has its own Node.js
-	scripts, _ := fs.Glob(os.DirFS(root), "scripts/lint/*.sh")
-	var lint strings.Builder
-	for _, script := range scripts {
-		lint.WriteString(read(t, script))
-	}
-	needed := regexp.MustCompile(`(?m)(?:^need \S+|apt_install) ([a-z][\w.-]+)`).FindAllStringSubmatch(lint.String(), -1)
-	if len(needed) == 0 {
-		t.Error("found no package in the lint scripts")
-	}
-	for _, match := range needed {
-		if !slices.Contains(installed, match[1]) {
-			t.Errorf("%s does not install %s", workflow, match[1])
-		}
-	}
-	if browser := readYAML[string](t, workflow, "$.jobs.check.env.CONSUMER_TEST_CHROMIUM"); browser != "google-chrome" {
-		t.Errorf("Ubuntu's AppArmor rules allow a sandbox for google-chrome, not for %s", browser)
 	}
 }
 

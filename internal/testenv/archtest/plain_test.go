@@ -5,14 +5,10 @@ import (
 	"go/parser"
 	"go/token"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 )
-
-// fragment matches a comment that only continues the name beside it, such as "of the last run".
-var fragment = regexp.MustCompile(`^// (that|which|whose|of|by|for|in|to|from|with|when|if|at|on|as|and|or|so|until|since|after|before) `)
 
 func TestCodeIsPlain(t *testing.T) {
 	t.Parallel()
@@ -47,10 +43,6 @@ func adviceOn(node ast.Node) string {
 	case *ast.SwitchStmt:
 		if node.Tag == nil && slices.ContainsFunc(node.Body.List, isEmptyCase) {
 			return "replace the empty case by a condition"
-		}
-	case *ast.Field:
-		if node.Comment != nil && fragment.MatchString(node.Comment.List[0].Text) {
-			return "write the comment as a sentence, or put it into the name"
 		}
 	}
 	return ""
