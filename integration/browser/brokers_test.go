@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/integration/internal/webtest"
+	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
 	"github.com/goconsumer/consumer/processes/admin"
 )
@@ -34,6 +35,7 @@ func brokerSite(t *testing.T, broker, more string) *webtest.Site {
 
 // TestControlsChangeJobs judges the main controls by what the handler gets.
 func TestControlsChangeJobs(t *testing.T) {
+	testenv.Full(t)
 	b := startBrowser(t)
 	for _, broker := range []string{"Redis", "PostgreSQL", "RabbitMQ", "Kafka"} {
 		t.Run(broker, func(t *testing.T) {

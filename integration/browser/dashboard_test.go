@@ -9,15 +9,22 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/goconsumer/consumer/integration/internal/webtest"
+	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/processes/admin"
 )
 
-func TestDashboard(t *testing.T) {
+// This is the only test of the default tier.
+func TestEverydayTasks(t *testing.T) {
 	b := startBrowser(t)
 	t.Run("Login", b.testLogin)
 	t.Run("LiveCountsAndFilters", b.testLiveCountsAndFilters)
 	t.Run("ProgressAndCancel", b.testProgressAndCancel)
 	t.Run("ReplayAndPurge", b.testReplayAndPurge)
+}
+
+func TestDashboard(t *testing.T) {
+	testenv.Full(t)
+	b := startBrowser(t)
 	t.Run("ReadOnlyWithoutTracking", b.testReadOnlyWithoutTracking)
 	t.Run("ListsShowTheCauseOfALongError", b.testLongError)
 	t.Run("LoginThroughMiddleware", b.testLoginThroughMiddleware)
@@ -33,6 +40,7 @@ func TestDashboard(t *testing.T) {
 }
 
 func TestMonitoring(t *testing.T) {
+	testenv.Full(t)
 	b := startBrowser(t)
 	t.Run("Outages", b.testOutages)
 	t.Run("AFrozenServerIsLost", b.testFrozenServer)
@@ -52,6 +60,7 @@ func TestMonitoring(t *testing.T) {
 }
 
 func TestActions(t *testing.T) {
+	testenv.Full(t)
 	b := startBrowser(t)
 	t.Run("ADoubleClickActsOnce", b.testDoubleClick)
 	t.Run("OneIDDiesSeveralTimes", b.testOneIDDiesSeveralTimes)

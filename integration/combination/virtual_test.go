@@ -32,28 +32,40 @@ import (
 
 var seeds = flag.Int("seeds", defaultSeeds(), "number of ordinary scenarios on the virtual clock")
 
-// fixedSeeds are enough to check every rule.
-const fixedSeeds = 100
+// seedsForEveryRule is the number of ordinary scenarios from which every rule is sure to be checked.
+const seedsForEveryRule = 100
 
 func defaultSeeds() int {
 	if testenv.IsFull() {
-		return 3 * fixedSeeds
+		return 3 * seedsForEveryRule
 	}
-	return fixedSeeds
+	return 30
+}
+
+// scenarioCounts returns the number of scenarios of each variant.
+func scenarioCounts() map[variant]int {
+	if testing.Short() {
+		return map[variant]int{ordinary: 6, crashes: 2, outside: 1, rollouts: 1}
+	}
+	n := *seeds
+	// The mutants of the rules need this many crashes and stalls.
+	return map[variant]int{
+		ordinary: n, crashes: max(n/3, 33), stalls: max(n/25, 4),
+		longJobs: n / 10, resends: n / 10, outside: n / 3, rollouts: n / 5, slowness: n / 4,
+	}
 }
 
 func TestVirtualClock(t *testing.T) {
-	n := *seeds
-	if testing.Short() {
-		n = 10
-	}
 	counts, scenarios := newTally(), 0
 	t.Cleanup(func() {
-		// Only PostgreSQL has commits, and a few seeds do not reach every rule.
-		names := filter(slices.Sorted(maps.Keys(rules)), func(name string) bool { return name != "commit" && n >= fixedSeeds })
+		if *seeds < seedsForEveryRule || testing.Short() {
+			return
+		}
+		// Only PostgreSQL has commits.
+		names := filter(slices.Sorted(maps.Keys(rules)), func(name string) bool { return name != "commit" })
 		counts.judge(t, scenarios, names)
 	})
-	for v, count := range map[variant]int{ordinary: n, crashes: n / 3, longJobs: n / 10, resends: n / 10, outside: n / 3, rollouts: n / 5, stalls: n / 25, slowness: n / 4} {
+	for v, count := range scenarioCounts() {
 		scenarios += count
 		for seed := range count {
 			t.Run(fmt.Sprint(v, "/seed=", seed), func(t *testing.T) {

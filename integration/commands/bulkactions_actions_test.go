@@ -17,7 +17,7 @@ var everything = tracking.ActionOptions{}
 
 func TestRetryCancelAndRemoveKeepTheCountsRight(t *testing.T) {
 	t.Parallel()
-	e2e.EachBroker(t, func(t *testing.T, b e2e.Broker) {
+	e2e.EachBrokerInEveryTier(t, func(t *testing.T, b e2e.Broker) {
 		l, ctx := newBulkLab(e2e.NewPlay(t, e2e.LongSessions(b), "1"), tracked), t.Context()
 		l.publish("retrying", 30, `{"do":["RETRY","SUCCESS"]}`)
 		l.publish("dead", 20, `{"do":["FAIL"]}`)
@@ -60,7 +60,7 @@ func TestInterruptedRetryResumesWithoutLossOrDuplicate(t *testing.T) {
 	for state, payload := range map[tracking.State]string{tracking.StateFailed: `{"do":["RETRY","SUCCESS"]}`, tracking.StateDead: `{"do":["FAIL"]}`} {
 		t.Run(string(state), func(t *testing.T) {
 			t.Parallel()
-			e2e.EachBrokerIfFull(t, func(t *testing.T, b e2e.Broker) {
+			e2e.EachBroker(t, func(t *testing.T, b e2e.Broker) {
 				const jobs = 1100
 				l := newBulkLab(e2e.NewPlay(t, e2e.LongSessions(b), "1"), tracked)
 				l.publish("j", jobs, payload)

@@ -18,7 +18,7 @@ func TestEmpty(t *testing.T) {
 	for name, sections := range map[string]string{"tracked": tracked, "untracked": ""} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			e2e.EachBroker(t, func(t *testing.T, b e2e.Broker) {
+			e2e.EachBrokerInEveryTier(t, func(t *testing.T, b e2e.Broker) {
 				l, ctx := newBulkLab(e2e.NewPlay(t, e2e.LongSessions(b), "1"), sections), t.Context()
 				unique := func() {
 					l.publish("window", 1, `{}`, consumer.Unique("a", time.Hour))

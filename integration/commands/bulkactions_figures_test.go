@@ -13,7 +13,7 @@ import (
 
 func TestDueJobIsReadyAndMeasurableWithoutAWorker(t *testing.T) {
 	t.Parallel()
-	e2e.EachBrokerIfFull(t, func(t *testing.T, b e2e.Broker) {
+	e2e.EachBroker(t, func(t *testing.T, b e2e.Broker) {
 		_, needsTracking := b.(*e2e.RabbitMQ)
 		sections := adminSection
 		if needsTracking {
@@ -41,7 +41,7 @@ func TestDueJobIsReadyAndMeasurableWithoutAWorker(t *testing.T) {
 
 func TestJobThatIsRescheduledOftenCountsOnce(t *testing.T) {
 	t.Parallel()
-	e2e.EachBrokerIfFull(t, func(t *testing.T, b e2e.Broker) {
+	e2e.EachBroker(t, func(t *testing.T, b e2e.Broker) {
 		l := newBulkLab(e2e.NewPlay(t, b, "1"), tracked)
 		l.publish("j", 1, `{}`, consumer.Delay(time.Hour))
 		for range 150 {

@@ -75,7 +75,7 @@ func eachStore(t *testing.T, test func(*testing.T, *e2e.Lab)) {
 			"transports:\n", "tracking: {transport: store}\ntransports:\n  store: {url: \""+testredis.Start(t).URL()+"\"}\n")
 		return lab
 	}
-	e2e.EachBroker(t, func(t *testing.T, b e2e.Broker) { test(t, newLab(t, b)) })
+	e2e.EachBrokerInEveryTier(t, func(t *testing.T, b e2e.Broker) { test(t, newLab(t, b)) })
 	t.Run("PostgreSQL", func(t *testing.T) {
 		t.Parallel()
 		lab := newLab(t, e2e.NewPrivateRedis(t))

@@ -13,7 +13,7 @@ import (
 
 func TestTopologyApplyCreatesWhatExplainLists(t *testing.T) {
 	t.Parallel()
-	e2e.EachBroker(t, func(t *testing.T, b e2e.Broker) {
+	e2e.EachBrokerInEveryTier(t, func(t *testing.T, b e2e.Broker) {
 		if tables, ok := b.(*e2e.Postgres); ok {
 			tables.DB = tables.Server.Empty(t)
 		}

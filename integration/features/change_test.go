@@ -151,7 +151,7 @@ func TestWorkflowRetryCanKeepACheckpoint(t *testing.T) {
 
 func TestWorkflowRetryRemovesOnlyTheDeadLettersOfTheStepsThatItRunsAgain(t *testing.T) {
 	t.Parallel()
-	e2e.EachBrokerIfFull(t, func(t *testing.T, b e2e.Broker) {
+	e2e.EachBroker(t, func(t *testing.T, b e2e.Broker) {
 		l := newLab(t, b)
 		var isRepaired atomic.Bool
 		l.runWithStoreCut(new(atomic.Bool), func(_ context.Context, job *core.Job) error {

@@ -27,7 +27,7 @@ const endlessImport = `{"import":{"ms":10}}`
 // onEveryKindOfQueue runs a test on Redis, and in the full tier on every broker and kind of queue.
 func onEveryKindOfQueue(t *testing.T, test func(*testing.T, e2e.Broker)) {
 	t.Parallel()
-	e2e.EachBrokerIfFull(t, test)
+	e2e.EachBroker(t, test)
 	if testenv.IsFull() {
 		e2e.On(t, test, "KafkaShare", "RabbitMQ4Classic")
 	}

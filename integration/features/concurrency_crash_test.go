@@ -16,7 +16,7 @@ import (
 func TestJobsThatWaitedDuringTwoKillsDoNotStopOtherTenants(t *testing.T) {
 	testenv.Full(t)
 	t.Parallel()
-	e2e.EachBrokerIfFull(t, func(t *testing.T, b e2e.Broker) {
+	e2e.EachBroker(t, func(t *testing.T, b e2e.Broker) {
 		l, _ := newLimitedLab(t, b)
 		l.Edit("limit: 2", "limit: 1")
 		path := filepath.Join(t.TempDir(), "starts")

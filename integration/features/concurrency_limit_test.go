@@ -79,7 +79,7 @@ func replay(t *testing.T, path string) (succeeded map[string]bool, peak int) {
 
 func TestThreeHostsKeepTheLimitThroughKills(t *testing.T) {
 	t.Parallel()
-	e2e.EachBrokerIfFull(t, func(t *testing.T, b e2e.Broker) {
+	e2e.EachBroker(t, func(t *testing.T, b e2e.Broker) {
 		l, store := newLimitedLab(t, b)
 		path := filepath.Join(t.TempDir(), "runs")
 		log, err := os.OpenFile(path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
@@ -156,7 +156,7 @@ func TestCommandAndRouteShowBusiestKeys(t *testing.T) {
 
 func TestRoutesChangeTheLimitOfAKeyInAChildProcess(t *testing.T) {
 	t.Parallel()
-	e2e.EachBrokerIfFull(t, func(t *testing.T, b e2e.Broker) {
+	e2e.EachBroker(t, func(t *testing.T, b e2e.Broker) {
 		l, _ := newLimitedLab(t, b)
 		addr := e2e.FreeAddress(t)
 		l.Edit("state:", "admin: {listen: \""+addr+"\"}\nstate:")

@@ -45,7 +45,7 @@ func awaitOutcomes(l e2e.CLI, n int, hosts ...*e2e.Program) {
 
 func TestBurstFromThreeClientsRunsOnce(t *testing.T) {
 	t.Parallel()
-	e2e.EachBrokerIfFull(t, func(t *testing.T, b e2e.Broker) {
+	e2e.EachBroker(t, func(t *testing.T, b e2e.Broker) {
 		l, size, quiet := newDebounceLab(t, b), e2e.Sized(100, 1000), time.Duration(e2e.Sized(3, 10))*time.Second
 		l.Extend("isolation: os")
 		hosts, clients := []*e2e.Program{work(l), work(l)}, []*consumer.Client{l.Connect(all.Transports()), l.Connect(all.Transports()), l.Connect(all.Transports())}
@@ -81,7 +81,7 @@ func TestBurstFromThreeClientsRunsOnce(t *testing.T) {
 
 func TestUniqueKeyIsFreedByAWorker(t *testing.T) {
 	t.Parallel()
-	e2e.EachBrokerIfFull(t, func(t *testing.T, b e2e.Broker) {
+	e2e.EachBroker(t, func(t *testing.T, b e2e.Broker) {
 		l := newDebounceLab(t, b)
 		client, first := l.Connect(all.Transports()), l.Publish("--meta=uniqueKey=k", "--meta=uniqueUntil=finished")
 		publish := func() (string, error) {

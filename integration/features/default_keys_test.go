@@ -76,6 +76,7 @@ func TestAnExplicitIdempotencyKeyCountsByDefault(t *testing.T) {
 }
 
 func TestAnExplicitIdempotencyKeyLastsForADay(t *testing.T) {
+	testenv.Full(t)
 	simulate(t, consumer.QueueConfig{}, func(_ *testing.T, s *simulation) {
 		s.start()
 		s.Publish("first", `{}`, consumer.IdempotencyKey("k"))

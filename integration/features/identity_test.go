@@ -24,7 +24,7 @@ import (
 
 func TestReplayRunsAfterALaterPublishOfItsIDWasCancelled(t *testing.T) {
 	t.Parallel()
-	e2e.EachBrokerIfFull(t, func(t *testing.T, b e2e.Broker) {
+	e2e.EachBroker(t, func(t *testing.T, b e2e.Broker) {
 		const failing = `{"do":["FAIL"]}`
 		l := newLab(t, e2e.LongSessions(b))
 		l.Publish("A", failing)

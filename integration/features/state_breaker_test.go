@@ -141,7 +141,7 @@ func TestBreakerCarriesTwoHostsThroughAnOutage(t *testing.T) {
 
 func TestOperatorEndsARetryAfterAndPausesAType(t *testing.T) {
 	t.Parallel()
-	e2e.EachBrokerIfFull(t, func(t *testing.T, b e2e.Broker) {
+	e2e.EachBroker(t, func(t *testing.T, b e2e.Broker) {
 		l, e := newBreakerLab(t, b, ", probe_interval: 200ms", "3600")
 		e.status.Store(http.StatusTooManyRequests)
 		b.Push(t, "play", webJobs("web.call", "first", 2))

@@ -13,7 +13,7 @@ import (
 
 func TestEachKeySucceedsOnceOnThreeHosts(t *testing.T) {
 	t.Parallel()
-	e2e.EachBrokerIfFull(t, func(t *testing.T, b e2e.Broker) {
+	e2e.EachBroker(t, func(t *testing.T, b e2e.Broker) {
 		l, _ := newStateLab(t, b, "idempotency: {ttl: 24h}", "isolation: os")
 		var keys, bodies, succeeded []string
 		for i := range e2e.Sized(100, 1000) {

@@ -41,7 +41,7 @@ func awaitTicks(l *e2e.Lab, name string, from time.Time, n int) (ids []string) {
 
 func TestRunTimeScheduleCommands(t *testing.T) {
 	t.Parallel()
-	e2e.EachBrokerIfFull(t, func(t *testing.T, b e2e.Broker) {
+	e2e.EachBroker(t, func(t *testing.T, b e2e.Broker) {
 		l, _ := newStateLab(t, b)
 		l.Append(leapDay)
 		cli := e2e.CLI{Lab: l, Binary: e2e.Worker}

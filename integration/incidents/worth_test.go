@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/core"
+	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/sim"
 )
 
@@ -97,6 +98,7 @@ func TestSenderForCriticalIncidentsPostsThoseAndTheirEnds(t *testing.T) {
 }
 
 func TestSteadyFailuresDoNotGetWorse(t *testing.T) {
+	testenv.Full(t)
 	t.Parallel()
 	for _, err := range []error{core.Fail(errors.New("card declined")), errors.New("HTTP 503")} {
 		for _, interval := range []time.Duration{3 * time.Second, 25 * time.Second} {

@@ -52,7 +52,7 @@ func counts(f history.Figures) string {
 
 func TestThreeHostsCountEachJobOnceAndSurviveARestart(t *testing.T) {
 	t.Parallel()
-	e2e.EachBrokerIfFull(t, func(t *testing.T, b e2e.Broker) {
+	e2e.EachBroker(t, func(t *testing.T, b e2e.Broker) {
 		l, store := newHistoryLab(t, b), testredis.Start(t, "--appendonly", "yes")
 		addStore(l, store.URL())
 		l.Push("play", "play.mail", 0, 300, payload(`{"ms":20}`))

@@ -102,7 +102,7 @@ func (s *site) awaitRuns(process string, ended, running float64) {
 
 func TestFiguresMatchTheLedger(t *testing.T) {
 	t.Parallel()
-	e2e.EachBrokerIfFull(t, func(t *testing.T, b e2e.Broker) {
+	e2e.EachBroker(t, func(t *testing.T, b e2e.Broker) {
 		s := newSite(t, b, "quick", "mixed", "limited", "later")
 		flood := 40
 		if testenv.IsFull() {

@@ -149,7 +149,7 @@ func TestACancellationThatNoWorkerWouldSeeIsAnError(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			e2e.EachBroker(t, func(t *testing.T, b e2e.Broker) {
+			e2e.EachBrokerInEveryTier(t, func(t *testing.T, b e2e.Broker) {
 				p, ctx := newProgram(t, b), t.Context()
 				stop := p.work(counting(new(atomic.Int64), "job"), optionsOf(p)...)
 				id := p.publish("job", nil, consumer.Delay(time.Hour))

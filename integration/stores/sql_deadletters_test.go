@@ -84,7 +84,7 @@ func awaitDead(t *testing.T, db testsql.DB, ids []string) {
 }
 
 func testDLQCommands(t *testing.T, server *testsql.Server) {
-	each := e2e.EachBrokerIfFull
+	each := e2e.EachBroker
 	if server.Kind != testsql.Postgres { // the broker and the database do not affect each other
 		each = func(t *testing.T, test func(*testing.T, e2e.Broker)) { test(t, e2e.NewPrivateRedis(t)) }
 	}

@@ -91,6 +91,7 @@ func callsOfTheWholeAPI(t *testing.T) string {
 }
 
 func TestNoCallOfTheAPILeadsToTheHost(t *testing.T) {
+	testenv.Full(t)
 	source := callsOfTheWholeAPI(t)
 	if !strings.Contains(source, ".Recommended()") || !strings.Contains(source, ".Publish(") {
 		t.Fatalf("calls are missing:\n%s", source)

@@ -112,6 +112,7 @@ func link(t *testing.T, name string) (size int64, symbols string) {
 }
 
 func TestTheSmallestWorkersLinkOnlyWhatTheyUse(t *testing.T) {
+	testenv.Full(t)
 	optional := map[string]string{
 		"templates":          "text/template.(*state).walk",
 		"the YAML parser":    "github.com/goccy/go-yaml/parser.Parse",

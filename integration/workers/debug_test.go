@@ -125,7 +125,7 @@ await worker.run();
 func TestDebugRunsADeadLetterAndKeepsIt(t *testing.T) {
 	testenv.NotShort(t)
 	t.Parallel()
-	e2e.EachBrokerIfFull(t, func(t *testing.T, b e2e.Broker) {
+	e2e.EachBroker(t, func(t *testing.T, b e2e.Broker) {
 		lab := e2e.NewLab(t, b, e2e.PlayConfig+`handlers: {"*": {exec: {command: [cat]}}}`)
 		lab.Edit("REPLICAS", "1")
 		b.PushDead(t, "play", []string{`{"jobId":"dead","jobType":"t","payload":{"n":7},"attempt":3}`, "not a job"})

@@ -94,13 +94,20 @@ func On(t *testing.T, test func(t *testing.T, b Broker), names ...string) {
 	}
 }
 
-// EachBroker runs a parallel subtest on Redis, RabbitMQ and Kafka, and in the full tier on PostgreSQL.
+// EachBroker runs a parallel subtest on Redis, and in the full tier on the other three brokers.
 func EachBroker(t *testing.T, test func(t *testing.T, b Broker)) {
 	t.Helper()
-	On(t, test, "Redis", "RabbitMQ", "Kafka")
+	On(t, test, "Redis")
 	if testenv.IsFull() {
-		On(t, test, "PostgreSQL")
+		On(t, test, "RabbitMQ", "Kafka", "PostgreSQL")
 	}
+}
+
+// EachBrokerInEveryTier runs a parallel subtest on all four brokers. Use it where each has code of its own
+// that neither the conformance kit nor another test of the default tier reaches.
+func EachBrokerInEveryTier(t *testing.T, test func(t *testing.T, b Broker)) {
+	t.Helper()
+	On(t, test, "Redis", "RabbitMQ", "Kafka", "PostgreSQL")
 }
 
 // EachPostgres runs a parallel subtest on each PostgreSQL release, and behind PgBouncer.

@@ -46,6 +46,7 @@ func (s *simulation) keepBusy(driver core.Driver, backlog int) {
 }
 
 func TestQueueThatIsNeverEmpty(t *testing.T) {
+	testenv.Full(t)
 	for name, open := range map[string]func(*drivertest.Memory) core.Driver{
 		"with an age":    func(m *drivertest.Memory) core.Driver { return m.Open() },
 		"without an age": func(m *drivertest.Memory) core.Driver { return ageless{m.Open()} },

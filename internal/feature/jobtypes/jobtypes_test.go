@@ -406,6 +406,7 @@ func (f fleet) idleThroughOutage(refusal error, patterns ...string) (isDown *ato
 }
 
 func TestAnOutageUsesNoDeferralOfAJobThatWouldBeSkipped(t *testing.T) {
+	testenv.Full(t)
 	// The handler * stands for a resident worker that refuses the job.
 	for _, pattern := range []string{"order.paid", "*"} {
 		run(t, "skip", func(t *testing.T, f fleet) {

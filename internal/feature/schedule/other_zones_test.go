@@ -45,6 +45,7 @@ func (l *tickLog) publish(_ context.Context, jobs []core.Outgoing) []error {
 }
 
 func TestHostsWithDifferentZoneRulesPublishEachTickOnce(t *testing.T) {
+	testenv.Full(t)
 	type phase struct {
 		rules []string
 		lasts time.Duration

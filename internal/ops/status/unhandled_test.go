@@ -11,6 +11,7 @@ import (
 )
 
 func TestOneJobThatWaitsForAHandlerIsReportedAfterTheBacklogWarning(t *testing.T) {
+	testenv.Full(t)
 	for _, setting := range []string{"wait", "retry"} {
 		t.Run(setting, func(t *testing.T) {
 			defaults := "defaults: {unregistered: " + setting + ", retry: {max_attempts: 25, base_delay: 1s, max_delay: 6h, jitter: 0}}\n"
