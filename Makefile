@@ -9,6 +9,7 @@ BIN    := bin/consumer
 BUILD  := .build
 PARTS  ?= full
 RESUME ?= 1
+BASE   ?= HEAD
 FAMILIES ?= $(shell sed -n '/bench: end/d; s/^<!-- bench: \(.*\) -->$$/\1/p' docs/benchmarks.md)
 
 # Add no flag that changes the compiled code, here or in scripts/: make would compile every dependency again.
@@ -34,58 +35,55 @@ test-short: ## tests that need no server
 	$(GO) test -short ./...
 
 .PHONY: test
-test: ## unit tests, conformance and kill -9 on real servers, installed if missing
-	@scripts/test.sh default
+test: ## the public packages, and conformance and kill -9 on real servers, installed if missing
+	@scripts/servers.sh default scripts/test.sh quick
+
+.PHONY: test-internal
+test-internal: ## the tests of the other packages
+	@scripts/servers.sh default scripts/test.sh internal
 
 .PHONY: test-integration
-test-integration: ## the quick driver and end-to-end tests that make test leaves out
-	@scripts/test.sh integration
-
-.PHONY: test-full
-test-full: ## all tiers, except the parts that have passed on this tree; narrow it with TRANSPORT=redis,amqp and PARTS='amqp delivery'
-	@RESUME=$(RESUME) scripts/test.sh $(PARTS)
+test-integration: ## the drivers, the built binary, and the data and docs of earlier releases
+	@scripts/servers.sh default scripts/test.sh integration
 
 .PHONY: test-race
-test-race: ## unit tests and the conformance kit under the race detector
-	@scripts/test.sh race
-
-.PHONY: test-browser
-test-browser: ## the dashboard in headless Chromium, with axe-core
-	@scripts/dashboard.sh test
+test-race: ## the concurrent packages and the conformance kit under the race detector
+	@scripts/servers.sh default scripts/test.sh race
 
 .PHONY: test-modules
-test-modules: ## the nested modules: examples and the benchmark
-	@scripts/test.sh modules
+test-modules: ## the nested modules with examples
+	@scripts/servers.sh default scripts/test.sh modules
+
+.PHONY: test-browser
+test-browser: ## everyday tasks on the dashboard, in headless Chromium
+	@scripts/servers.sh default scripts/test.sh browser
 
 .PHONY: test-frameworks
 test-frameworks: ## the first example of each framework's page, on its newest version
-	@scripts/test.sh frameworks
+	@scripts/servers.sh default scripts/test.sh frameworks
 
-.PHONY: test-slice
-test-slice: ## the slice of test-full that the commit hash or SLICE=N selects
-	@scripts/test.sh slice
-
-.PHONY: test-containers-smoke
-test-containers-smoke: ## start one broker with testcontainers
+.PHONY: test-container
+test-container: ## start one broker with testcontainers
 	@scripts/docker.sh scripts/containers.sh smoke
+
+.PHONY: test-full
+test-full: ## the full tier, except the parts that have passed on this tree; narrow it with TRANSPORT=redis,amqp and PARTS='amqp delivery'
+	@RESUME=$(RESUME) scripts/servers.sh full scripts/test.sh $(PARTS)
+
+.PHONY: parts
+parts: ## print the parts of the full tier that the uncommitted changes need, or those since BASE=COMMIT
+	@scripts/needed-parts.sh $(BASE)
 
 .PHONY: mutants
 mutants: ## mutation tests; narrow them with MUTANTS=REGEXP
-	@scripts/test.sh mutants
+	@scripts/servers.sh full scripts/test.sh mutants
 
-.PHONY: compat
-compat: ## check that the last release's user docs and the data of earlier releases work with this tree
-	@scripts/test.sh compat upgrade
-
+# The generators that are tests fail in the test targets if their files are out of date.
 .PHONY: check-generated
 check-generated: ## check that go.mod files and generated files are up to date
 	@. scripts/common.sh && for module in . $$(nested_modules); do $(GO) -C "$$module" mod tidy -diff; done
-	$(GO) generate ./...
+	$(GO) generate -skip 'go test' ./...
 	git diff --exit-code
-
-.PHONY: smoke
-smoke: build ## run the binary's demo in an empty environment and check its totals
-	env -i $(BIN) demo | awk -F'[= ]' '$$1 == "demo:" { print; ok = $$3 > 0 && $$3 == $$5 + $$7 + $$9 } END { exit !ok }'
 
 .PHONY: bench
 bench: ## compare with raw client loops; ARGS='-broker amqp', kafka or postgres replaces Redis, ARGS=-h lists the flags
@@ -146,8 +144,7 @@ demo: ## run sample jobs on embedded brokers
 
 .PHONY: cover
 cover: ## write a test coverage report to coverage.html
-	@servers=$$(scripts/brokers.sh env) && eval "$$servers" && \
-	$(GO) run ./internal/testenv/withservers $(GO) test -coverpkg=./... -coverprofile=coverage.out ./...
+	scripts/servers.sh default $(GO) test -coverpkg=./... -coverprofile=coverage.out ./...
 	$(GO) tool cover -html=coverage.out -o coverage.html
 	@$(GO) tool cover -func=coverage.out | tail -1
 

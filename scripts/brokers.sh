@@ -17,7 +17,7 @@
 . "$(dirname "$0")/common.sh"
 
 default_tier="redis rabbitmq kafka postgres"
-full_tier="$default_tier redis8 valkey rabbitmq4 mariadb mysql pgbouncer postgres-newest php php-frameworks node sdk-tools python-packages django6 chromium nginx prometheus amqp-clients"
+full_tier="$default_tier redis8 valkey rabbitmq4 mariadb mysql pgbouncer postgres-newest php php-frameworks node sdk-tools python-packages django6 chromium nginx oauth2-proxy prometheus amqp-clients"
 full_tier+=" schema-registry debezium python-producers sidekiq symfony-messenger"
 full_tier+=" laravel-newest celery-oldest celery-suite migration-tools"
 frameworks_tier="redis postgres laravel-newest python-packages django6"
@@ -124,7 +124,7 @@ conda_prefix() {
 make_conda() {
 	type -P micromamba >/dev/null || return 1
 	say "installing $1 from conda-forge into $2"
-	micromamba create --quiet --yes --always-copy --prefix "$2" --override-channels --channel conda-forge "$1" && mkdir "$3"
+	conda_install "$1" "$2" && mkdir "$3"
 }
 
 # conda_program NAME PACKAGE=VERSION writes the wrapper NAME for the program that has the package's name.
@@ -316,7 +316,7 @@ is_mysql() { [[ $("$1" --version 2>/dev/null) =~ Ver\ [89]\. ]]; }
 make_mysql() {
 	type -P micromamba >/dev/null || return 1
 	say "installing MySQL from conda-forge into $1"
-	micromamba create --quiet --yes --prefix "$1" --override-channels --channel conda-forge mysql-server=8.4
+	conda_install mysql-server=8.4 "$1"
 }
 
 # The program is named oracle-mysqld, because MariaDB also installs a mysqld.

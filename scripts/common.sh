@@ -13,16 +13,42 @@ nested_modules() {
 	find . -name '.?*' -prune -o -name node_modules -prune -o -name testdata -prune -o -path './*/go.mod' -print | sed 's|/go.mod$||' | sort
 }
 
-# go_tool PACKAGE@VERSION [NAME] builds a Go program once and prints its path.
+# in_workspace COMMAND... runs a command with all modules in one Go workspace. They then share the root module's
+# compiled packages, which with -trimpath they would not.
+in_workspace() {
+	local modules workspace=$PWD/.build/go.work
+	mapfile -t modules < <(nested_modules)
+	mkdir -p .build
+	rm -f "$workspace"
+	GOWORK=$workspace go work init . "${modules[@]}"
+	GOWORK=$workspace "$@"
+}
+
+# provide TIER installs the servers and programs of a tier of brokers.sh, and puts them into PATH.
+provide() {
+	local environment
+	environment=$(scripts/brokers.sh env "$1")
+	eval "$environment"
+}
+
+# go_tool PACKAGE VERSION prints the path of a Go program. It compiles it only if PATH and conda-forge lack that version.
 go_tool() {
-	local name=${1##*/}
-	name=${2:-${name%@*}}@${1##*@}
-	local program=$cache/tools/$name/${name%@*}
-	if [ ! -x "$program" ]; then
-		say "building $name into $cache/tools"
-		GOBIN=$(dirname "$program") go install "$1" >&2 || return
+	local name=${1##*/} version=$2
+	local prefix=$cache/tools/$name-$version
+	if [[ $("$name" --version 2>/dev/null) == *"$version"* ]]; then
+		type -P "$name"
+		return
 	fi
-	echo "$program"
+	if [ ! -x "$prefix/bin/$name" ]; then
+		say "installing $name $version into $prefix"
+		conda_install "$name==$version" "$prefix" &>/dev/null || GOBIN=$prefix/bin go install "$1@v$version" >&2 || return
+	fi
+	echo "$prefix/bin/$name"
+}
+
+# conda_install PACKAGE PREFIX fails unless micromamba is in PATH.
+conda_install() {
+	type -P micromamba >/dev/null && micromamba create --quiet --yes --always-copy --prefix "$2" --override-channels --channel conda-forge "$1"
 }
 
 can_install() { [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null; }

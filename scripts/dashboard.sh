@@ -3,7 +3,7 @@
 #
 #   scripts/dashboard.sh lint     run eslint and tsc, and check assets/third_party against the lock file
 #   scripts/dashboard.sh vendor   refresh assets/third_party from the lock file
-#   scripts/dashboard.sh test     run the browser tests
+#   scripts/dashboard.sh axe      print the path of axe-core, for the browser tests
 . "$(dirname "$0")/common.sh"
 
 src=$PWD/internal/web/dashboard
@@ -52,21 +52,9 @@ lint() {
 	node_modules/.bin/tsc
 }
 
-browser_tests() {
-	local brokers
-	brokers=$(scripts/brokers.sh env)
-	eval "$brokers"
-	# chromedp also finds Google Chrome, and fails if there is no browser at all.
-	[ -n "${CONSUMER_TEST_CHROMIUM:-}" ] || scripts/brokers.sh chromium >&2 || say "looking for Google Chrome instead"
-	scripts/brokers.sh nginx >&2 || say "the nginx tests will be skipped"
-	scripts/brokers.sh oauth2-proxy >&2 || say "the oauth2-proxy test will be skipped"
-	PATH=$PWD/.build/bin:$PATH CONSUMER_REQUIRE_BROKERS=$CONSUMER_REQUIRE_BROKERS,browser CONSUMER_TEST_AXE=$tools/node_modules/axe-core/axe.min.js \
-		go -C integration/browser test -vet=off -count=1 -timeout=30m ./...
-}
-
 case ${1:-} in
 lint) install; lint ;;
 vendor) install; vendor "$src/assets/third_party" ;;
-test) install; browser_tests ;;
-*) echo "usage: scripts/dashboard.sh lint|vendor|test" >&2; exit 64 ;;
+axe) install; echo "$tools/node_modules/axe-core/axe.min.js" ;;
+*) echo "usage: scripts/dashboard.sh lint|vendor|axe" >&2; exit 64 ;;
 esac

@@ -3,5 +3,5 @@
 # The arguments go to govulncheck, which downloads its database unless -db names a copy.
 . "$(dirname "$0")/common.sh"
 
-govulncheck=$(go_tool golang.org/x/vuln/cmd/govulncheck@v1.11.0)
+govulncheck=$(go_tool golang.org/x/vuln/cmd/govulncheck 1.11.0)
 "$govulncheck" "$@" ./...

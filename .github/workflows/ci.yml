@@ -16,18 +16,17 @@ jobs:
       fail-fast: false
       matrix:
         targets: # the same as in .ci/run
-          - test test-integration test-modules
-          - test-race test-browser
-          - check-generated lint test-frameworks smoke
-          - compat test-containers-smoke test-slice
+          - test test-internal test-modules
+          - test-integration
+          - test-race test-browser test-container
+          - check-generated lint test-frameworks
     env:
       CONSUMER_REQUIRE_BROKERS: redis,amqp,kafka,postgres
-      CONSUMER_TEST_FRAMEWORKS_TOO: 1 # make compat leaves out the samples that make test-frameworks runs
       CONSUMER_TEST_CHROMIUM: google-chrome # AppArmor denies the runner's Chromium its sandbox
     steps:
       - uses: actions/checkout@v7
         with:
-          fetch-depth: 0 # make compat builds the baseline release
+          fetch-depth: 0 # the tests read the last release's docs
           persist-credentials: false
       - uses: actions/setup-go@v7
         with:

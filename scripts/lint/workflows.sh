@@ -2,5 +2,5 @@
 # Runs actionlint on the GitHub workflows.
 . "$(dirname "$0")/../common.sh"
 
-actionlint=$(go_tool github.com/rhysd/actionlint/cmd/actionlint@v1.7.12)
+actionlint=$(go_tool github.com/rhysd/actionlint/cmd/actionlint 1.7.12)
 "$actionlint" .github/workflows/*.yml

@@ -1,12 +1,12 @@
 // Command withservers starts the brokers that are slow to start, runs a command whose test
 // processes all share them, and stops them. A broker that is not installed is left out.
 //
-//	go run ./internal/testenv/withservers go test ./...
-//	go run ./internal/testenv/withservers "$SHELL"
+// scripts/servers.sh installs the brokers and then runs this command.
 package main
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -21,22 +21,29 @@ import (
 	"github.com/goconsumer/consumer/internal/testenv/testserver"
 )
 
-var servers = []struct {
+var tier = flag.String("tier", "default", "the test tier; full adds RabbitMQ 4")
+
+type server struct {
 	name   string
 	wanted bool
 	share  func(dir string) (stop func(), err error)
-}{
-	{"amqp", testenv.Selected("amqp"), testrabbit.V3.Share},
-	{"amqp4", testenv.Selected("amqp") && testenv.IsFull(), testrabbit.V4.Share},
-	{"kafka", testenv.Selected("kafka"), testkafka.Share},
+}
+
+func allServers() []server {
+	return []server{
+		{"amqp", testenv.Selected("amqp"), testrabbit.V3.Share},
+		{"amqp4", testenv.Selected("amqp") && *tier == "full", testrabbit.V4.Share},
+		{"kafka", testenv.Selected("kafka"), testkafka.Share},
+	}
 }
 
 func main() {
-	if len(os.Args) < 2 {
-		fmt.Fprintln(os.Stderr, "usage: withservers COMMAND [ARGUMENT...]")
+	flag.Parse()
+	if flag.NArg() == 0 {
+		fmt.Fprintln(os.Stderr, "usage: withservers [-tier full] COMMAND [ARGUMENT...]")
 		os.Exit(2)
 	}
-	if err := run(os.Args[1:]); err != nil {
+	if err := run(flag.Args()); err != nil {
 		fmt.Fprintln(os.Stderr, "withservers:", err)
 		os.Exit(1)
 	}
@@ -73,6 +80,7 @@ func run(args []string) error {
 
 // startAll starts the wanted servers concurrently. The caller calls stop even after an error.
 func startAll(dir string) (stop func(), err error) {
+	servers := allServers()
 	stops, errs := make([]func(), len(servers)), make([]error, len(servers))
 	var starting sync.WaitGroup
 	for i, server := range servers {
