@@ -173,8 +173,8 @@ func kafkaMutants() []mutant {
 			old: "		s.metadataLimit.Refuse(len(snap.metadata))\n", new: "",
 		},
 		{
-			bug: "Kafka: the offset of a quiet partition expires", file: dir + "group/commit.go", pkg: pkg, test: "TestOffsetsOfAQuietPartitionOutlastACrash/next",
-			old: "if p.dirty || refreshes {", new: "if p.dirty {",
+			bug: "Kafka: the offset of a quiet partition expires", file: dir + "group/commit.go", pkg: pkg, test: "TestOffsetsOfAQuietPartitionOutlastACrash",
+			old: "if p.dirty || refreshes {", new: "if p.dirty {", says: "received finished, want new",
 		},
 		{
 			bug: "Kafka: a refresh raises the dispatch limit", file: dir + "group/commit.go", pkg: pkg, test: "TestARefreshedOffsetCountsNoCrashAgainstWaitingJobs",

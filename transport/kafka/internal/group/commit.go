@@ -32,6 +32,9 @@ const (
 // refreshInterval is the time between two commits of unchanged partitions. With protocol next, an offset's lifetime
 // counts from its last commit, so an old one expires as soon as the group is empty. With either protocol, that happens
 // to a topic that no member reads any more. The shortest lifetime that a broker allows is one minute.
+//
+// The copy in the state topic does not replace these commits. It lacks the last commits before a crash or a rebalance,
+// until the next owner commits the partition.
 const refreshInterval = 15 * time.Second
 
 // onCommit registers a callback for the result of the partition's next commit.

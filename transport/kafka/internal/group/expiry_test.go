@@ -10,36 +10,40 @@ import (
 	"github.com/goconsumer/consumer/transport/kafka/internal/testqueue"
 )
 
+// The state topic has no copy of the last commits of a worker that has crashed. Its successor has no job in the
+// partition, so only a refresh keeps that offset. With protocol classic, the offset would outlast the crash anyway.
 func TestOffsetsOfAQuietPartitionOutlastACrash(t *testing.T) {
 	t.Parallel()
-	const jobs = 30
 	server := testkafka.StartSecured(t, "offsets.retention.minutes=1", "offsets.retention.check.interval.ms=200").Server
-	eachProtocol(t, func(t *testing.T, protocol kafka.Protocol) {
-		q := testqueue.NewOn(t, server, 1, kafka.Options{Protocol: protocol, SessionTimeout: testqueue.ShortSession})
-		testqueue.ShortSessions(t, q.Client, q.Options.Group)
-		q.Push(0, testqueue.Jobs(jobs)...)
-		s, _, proxy := q.Open()
-		q.Done(s, q.Receive(s, jobs)...)
-		awaitExpiry(q)
-		testqueue.Crash(proxy)
-		testqueue.Eventually(t, "the group is empty", func() bool {
-			groups, err := q.Admin.ListGroups(t.Context())
-			state := groups[q.Options.Group].State
-			return err == nil && (state == "Empty" || state == "")
-		})
-		q.Push(0, testqueue.Job("new"))
-		<-time.After(time.Second) // The broker looks for expired offsets meanwhile.
-		s, _, _ = q.Open()
-		q.Expect(s, "new")
+	q := testqueue.NewOn(t, server, 1, kafka.Options{Protocol: kafka.ProtocolNext, SessionTimeout: testqueue.ShortSession})
+	testqueue.ShortSessions(t, q.Client, q.Options.Group)
+	q.Push(0, testqueue.Job("finished"))
+	commitEnd(q, q.Options.Group)
+	_, _, proxy := q.Open()
+	awaitExpiry(q)
+	testqueue.Crash(proxy)
+	testqueue.Eventually(t, "the group is empty", func() bool {
+		groups, err := q.Admin.ListGroups(t.Context())
+		state := groups[q.Options.Group].State
+		return err == nil && (state == "Empty" || state == "")
 	})
+	q.Push(0, testqueue.Job("new"))
+	<-time.After(time.Second) // The broker looks for expired offsets meanwhile.
+	s, _, _ := q.Open()
+	q.Expect(s, "new")
+}
+
+// commitEnd marks all jobs as finished for a group, and leaves no copy in the state topic.
+func commitEnd(q *testqueue.Queue, group string) {
+	ends, err := q.Admin.ListEndOffsets(q.Context(), q.Topic)
+	testenv.Must(q.T, err)
+	testenv.Must(q.T, q.Admin.CommitAllOffsets(q.Context(), group, ends.Offsets()))
 }
 
 // awaitExpiry waits until an offset that is committed now has expired.
 func awaitExpiry(q *testqueue.Queue) {
 	witness := q.Options.Group + "-witness"
-	ends, err := q.Admin.ListEndOffsets(q.Context(), q.Topic)
-	testenv.Must(q.T, err)
-	testenv.Must(q.T, q.Admin.CommitAllOffsets(q.Context(), witness, ends.Offsets()))
+	commitEnd(q, witness)
 	<-time.After(time.Minute)
 	testqueue.Eventually(q, "an offset has expired", func() bool {
 		commits, _ := q.Admin.FetchOffsets(q.Context(), witness)
