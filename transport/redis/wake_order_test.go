@@ -19,13 +19,17 @@ var announcedJobs = map[string]struct {
 	// isPushed means that the job bypasses our publisher.
 	isPushed bool
 	message  core.Message
-	// scripts is the most that a source runs when it answers.
+	// scripts is the most that a job takes if two sources answer.
 	scripts int
 }{
-	"priority":           {change: byLevel, message: core.Message{Priority: core.PriorityHigh}, scripts: 1},
-	"keyed":              {change: fair, scripts: 1},
-	"keyed, from a list": {change: fair, isPushed: true, scripts: 3},
-	"delayed":            {change: onQueue(queue), message: core.Message{Delay: time.Millisecond}, scripts: 2},
+	// Both sources claim, and the winner claims again.
+	"priority": {change: byLevel, message: core.Message{Priority: core.PriorityHigh}, scripts: 3},
+	// The publish precedes those claims.
+	"keyed": {change: fair, scripts: 1 + 3},
+	// Before those claims, both sources read the list, file the job, and read again.
+	"keyed, from a list": {change: fair, isPushed: true, scripts: 2*3 + 3},
+	// After the publish, both sources promote at once and at the due time. The winner then claims again.
+	"delayed": {change: onQueue(queue), message: core.Message{Delay: time.Millisecond}, scripts: 1 + 2*2 + 1},
 }
 
 // idleFleet has sources of one queue, each with a driver of its own.
@@ -39,8 +43,10 @@ func newIdleFleet(w *fixture, kind string, sources int) *idleFleet {
 	t := w.T
 	jobs := announcedJobs[kind]
 	f := &idleFleet{fixture: w}
+	options := neverPolls
+	options.Block = time.Hour // A source also claims when its wait times out.
 	for range sources {
-		s, err := f.openWaiting(f.driver(neverPolls), jobs.change)
+		s, err := f.openWaiting(f.driver(options), jobs.change)
 		testenv.Must(t, err)
 		f.sources = append(f.sources, s)
 	}
@@ -74,6 +80,22 @@ func (f *idleFleet) pass(jobs int) {
 	}
 }
 
+// delayBackups leaves all jobs to the preferred sources, however slow the machine is.
+func (f *idleFleet) delayBackups() {
+	for _, s := range f.sources {
+		s.leases.WakeOrder.SlowDown(100_000)
+	}
+	f.eventually("only two sources are preferred", func() bool {
+		preferred := 0
+		for _, s := range f.sources {
+			if s.leases.WakeOrder.Delay(0) == 0 { // The first call makes the source read its position.
+				preferred++
+			}
+		}
+		return preferred == 2
+	})
+}
+
 func TestAJobDoesNotSendEveryIdleSourceToTheServer(t *testing.T) {
 	t.Parallel()
 	const sources, jobs = 48, 100
@@ -81,15 +103,14 @@ func TestAJobDoesNotSendEveryIdleSourceToTheServer(t *testing.T) {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			f := newIdleFleet(newFixture(t), kind, sources)
-			f.pass(10) // The sources learn their positions.
-			began := time.Now()
+			f.delayBackups()
+			f.pass(10) // The server learns the scripts.
 			before := callsOf(t.Context(), "evalsha", f.raw)
 			f.pass(jobs)
 			scripts := callsOf(t.Context(), "evalsha", f.raw) - before
-			// However slow the machine, all but the first few sources answer about five times a second.
-			answers := 9*jobs + int(5*sources*time.Since(began).Seconds())
-			t.Logf("%d scripts in %s", scripts, time.Since(began))
-			if limit := answers * announced.scripts; scripts > limit {
+			t.Logf("%d scripts", scripts)
+			const lateScripts = 20 // of the earlier jobs, and of a backup that becomes preferred
+			if limit := jobs*announced.scripts + lateScripts; scripts > limit {
 				t.Errorf("%d jobs have taken %d scripts, want at most %d", jobs, scripts, limit)
 			}
 		})

@@ -42,6 +42,8 @@ type Order struct {
 	// serverTime is the server's clock at the local time setAt.
 	serverTime time.Time
 	setAt      time.Time
+	// slowdown is the factor of SlowDown, or 0.
+	slowdown time.Duration
 
 	// isNotified is true from a call of ClaimDelay until the next call of NoteClaim.
 	isNotified bool
@@ -61,6 +63,16 @@ func (o *Order) SetPosition(position, workers int, serverTime time.Time) {
 	o.setAt = time.Now()
 }
 
+// SlowDown multiplies all delays and the rotation interval by a factor. A test that counts claims calls it, because on a
+// slow machine the backups would claim too.
+func (o *Order) SlowDown(factor int) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.slowdown = time.Duration(factor)
+}
+
+func (o *Order) slowdownLocked() time.Duration { return max(o.slowdown, 1) }
+
 // ClaimDelay returns how long the worker waits before it claims a job that is due after dueIn. The delay counts from
 // that due time, and is at most limit. It is 0 for a preferred or promoted worker.
 func (o *Order) ClaimDelay(dueIn, limit time.Duration) time.Duration {
@@ -73,7 +85,7 @@ func (o *Order) ClaimDelay(dueIn, limit time.Duration) time.Duration {
 	if !o.wasDelayed {
 		return 0
 	}
-	return backupDelay(rank, limit)
+	return backupDelay(rank, limit) * o.slowdownLocked()
 }
 
 // WakeDelay is like ClaimDelay, for a worker that gets no further notification while it waits. The delay therefore ends
@@ -89,7 +101,7 @@ func (o *Order) WakeDelay(dueIn, limit time.Duration) time.Duration {
 	rotationsLeft := time.Duration(rank - preferredWorkers + 1)
 	sinceRotation := o.serverClockLocked(dueIn) % rotationInterval
 	untilPreferred := rotationsLeft*rotationInterval - sinceRotation
-	return min(backupDelay(rank, limit), untilPreferred)
+	return min(backupDelay(rank, limit), untilPreferred) * o.slowdownLocked()
 }
 
 func backupDelay(rank int, limit time.Duration) time.Duration {
@@ -109,7 +121,8 @@ func (o *Order) rankLocked(after time.Duration) int {
 
 // serverClockLocked returns the server's Unix time at the time now + after.
 func (o *Order) serverClockLocked(after time.Duration) time.Duration {
-	return time.Duration(o.serverTime.UnixNano()) + time.Since(o.setAt) + after
+	clock := time.Duration(o.serverTime.UnixNano()) + time.Since(o.setAt) + after
+	return clock / o.slowdownLocked()
 }
 
 // NoteClaim records whether a claim found jobs, which starts, renews or ends a promotion. Call it after every claim.

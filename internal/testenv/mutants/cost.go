@@ -1,5 +1,7 @@
 package main
 
+import "slices"
+
 // costMutants break pacing and the short paths of tracking.
 func costMutants() []mutant {
 	all := []mutant{
@@ -48,5 +50,37 @@ func costMutants() []mutant {
 			pkg: "./internal/feature/tracking/track", test: "TestPostgresStore/^postgres$/ShortPathsFollowTheRules", old: guard.condition, new: "true",
 		})
 	}
-	return all
+	return slices.Concat(all, statementMutants())
+}
+
+// statementMutants send more to a server for each job.
+func statementMutants() []mutant {
+	const (
+		postgres, statements = "./integration/postgres", "TestTheStatementsOfAWorker"
+		markers, lookup      = "internal/recordstore/pgstore/entry.go", "	markers := make([]string, len(ids))\n"
+		redis, scripts       = "./transport/redis", "TestAJobDoesNotSendEveryIdleSourceToTheServer"
+	)
+	return []mutant{
+		{
+			bug: "statements: a job repeats its lookup", file: markers, pkg: postgres, test: statements, says: "lookup: 2 statements",
+			old: lookup, new: lookup + "_ = pgsql.Read(ctx, s.db, pgsql.Exec(selectMarkers, pgrecord.Names(ids)))\n",
+		},
+		{
+			bug: "statements: a job has a new one", file: markers, pkg: postgres, test: statements, says: "SELECT 'new'",
+			old: lookup, new: lookup + "_ = pgsql.Read(ctx, s.db, pgsql.Exec(`SELECT 'new'`))\n",
+		},
+		{
+			bug: "statements: the end of a step has one more", file: "internal/feature/workflow/tablestore/change.go", pkg: postgres, test: statements,
+			old: "if delta != (totalsRow{}) {", new: "if len(c.opened) > 0 {", says: "end of a step: 11 statements",
+		},
+		{
+			bug: "statements: a keyed publish has one more script", file: "transport/redis/internal/publish/publisher.go", pkg: redis, test: scripts,
+			old: "_, err := p.Queue.EvalBefore(ctx, addRecords, script.PublishKeys,", says: "want at most",
+			new: "script.ReadPage.Run(ctx, p.Queue.Client(), k.Lists[:1], 0, 1, 1)\n_, err := p.Queue.EvalBefore(ctx, addRecords, script.PublishKeys,",
+		},
+		{
+			bug: "statements: every Redis source claims each job", file: "transport/redis/internal/lease/wake_order.go", pkg: redis, test: scripts,
+			old: "return min(delay, w.order.ClaimDelay(0, maxWakeDelay))", new: "return min(delay, 0)", says: "want at most",
+		},
+	}
 }

@@ -37,6 +37,9 @@ func (w *WakeOrder) ClaimDelay() time.Duration {
 // NoteClaim records whether a claim found jobs. Call it after every claim.
 func (w *WakeOrder) NoteClaim(hasJobs bool) { w.order.NoteClaim(hasJobs) }
 
+// SlowDown is for tests. See wakeorder.Order.SlowDown.
+func (w *WakeOrder) SlowDown(factor int) { w.order.SlowDown(factor) }
+
 // TrackPosition keeps the source's position in the wake order current, until ctx ends. It reads the position only while
 // the order is in use. So a queue that is idle, or has only plain jobs, costs no command.
 func (m *Manager) TrackPosition(ctx context.Context) {
