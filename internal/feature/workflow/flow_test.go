@@ -18,12 +18,17 @@ import (
 // flow is one workflow on a real store and the real clock. The test plays its workers and its host.
 type flow struct {
 	*testing.T
-	w      *Workflows
-	broker *drivertest.Memory
-	id     string
+	w       *Workflows
+	backend state.Backend
+	broker  *drivertest.Memory
+	id      string
 	// jobs has the latest job of each step, and published the number of its jobs.
 	jobs      map[string]*core.Job
 	published map[string]int
+}
+
+func newFlow(t *testing.T, w *Workflows, backend state.Backend, broker *drivertest.Memory, id string) *flow {
+	return &flow{T: t, w: w, backend: backend, broker: broker, id: id, jobs: map[string]*core.Job{}, published: map[string]int{}}
 }
 
 // onEachStore runs the cases one after another on each kind of store. Each begins without a workflow.
@@ -33,7 +38,7 @@ func onEachStore(t *testing.T, cases map[string]func(*flow)) {
 		w, broker := open(t, backend)
 		for name, test := range cases {
 			t.Run(name, func(t *testing.T) {
-				f := &flow{T: t, w: w, broker: broker, id: name, jobs: map[string]*core.Job{}, published: map[string]int{}}
+				f := newFlow(t, w, backend, broker, name)
 				defer f.remove()
 				test(f)
 			})

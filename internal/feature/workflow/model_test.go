@@ -1,48 +1,20 @@
 package workflow
 
 import (
-	"bytes"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
-	"testing/fstest"
 	"time"
 
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
-	"github.com/goconsumer/consumer/internal/feature/workflow/redisstore"
-	"github.com/goconsumer/consumer/internal/feature/workflow/tablestore"
 	"github.com/goconsumer/consumer/internal/state"
 	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/teststate"
 )
-
-// smallScripts have a budget that interrupts them everywhere.
-var smallScripts = redisstore.LoadChangeScripts(func(name string) *state.Script {
-	files := fstest.MapFS{}
-	paths, _ := fs.Glob(redisstore.Sources, "lua/*")
-	for _, path := range paths {
-		text, _ := redisstore.Sources.ReadFile(path)
-		files[path] = &fstest.MapFile{Data: bytes.Replace(text, []byte("local budget = 1000"), []byte("local budget = 4"), 1)}
-	}
-	if !bytes.Contains(files["lua/records.lua"].Data, []byte("local budget = 4")) {
-		panic("the scripts have no budget")
-	}
-	return state.LoadScript(files, name)
-})
-
-func withSmallBudget(shared *state.Store) model.Store {
-	if shared.HasTables() {
-		return tablestore.NewWithBudget(shared, 4)
-	}
-	small := redisstore.New(shared)
-	small.Lua = smallScripts
-	return small
-}
 
 // modelStep is a step with the behaviour of its handler.
 type modelStep struct {

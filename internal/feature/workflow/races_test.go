@@ -1,14 +1,9 @@
 package workflow
 
 import (
-	"context"
-	"errors"
-	"fmt"
 	"testing"
 
-	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
-	"github.com/goconsumer/consumer/internal/feature/workflow/tablestore"
 	"github.com/goconsumer/consumer/internal/testenv"
 )
 
@@ -124,32 +119,4 @@ func testTwoRaces(f *flow) {
 	f.want("running: succeeded awaiting awaiting queued waiting")
 	f.signal("finance", approval)
 	f.want("running: succeeded skipped succeeded queued queued")
-}
-
-// In the full tier, there are more races than a call sets aside.
-func testManyRaces(f *flow) {
-	races := 3
-	if testenv.IsFull() {
-		races = tablestore.MaxDeferredRaces + 50
-	}
-	lines := []string{"start", "go0 <start signal=0", "go1 <start signal=0"}
-	for i := range races {
-		lines = append(lines, fmt.Sprintf("wait%d signal=0", i), fmt.Sprintf("join%[1]d <go%[2]d,wait%[1]d first", i, i%2))
-	}
-	f.submit(lines...)
-	f.signal("go0", approval)
-	f.signal("go1", approval)
-	e, err := f.w.store.Record(f.Context(), "p", []model.Event{f.start("start").event(model.EventSucceeded, core.Completion{})}, "")
-	testenv.Must(f.T, err)
-	// A call takes the embedded Redis most of a second of CPU, so on a busy machine it can time out. A host then goes on.
-	for runs := e.More; len(runs) > 0; runs = e.More {
-		eventually(f.T, func() bool {
-			e, err = f.w.store.Advance(f.Context(), runs)
-			return !errors.Is(err, context.DeadlineExceeded)
-		})
-		testenv.Must(f.T, err)
-	}
-	status, err := f.w.Read.Get(f.Context(), f.id)
-	testenv.Must(f.T, err)
-	equal(f.T, "counts", status.Counts, model.Counts{Total: len(lines), Succeeded: 3, Queued: races, Skipped: races})
 }

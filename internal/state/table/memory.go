@@ -17,6 +17,7 @@ type Memory struct {
 	mu          sync.Mutex
 	tables      map[*definition]*memoryTable
 	clockOffset time.Duration
+	rowsRead    int
 }
 
 // Transact implements DB.
@@ -34,6 +35,13 @@ func (m *Memory) SetClockOffset(ahead time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.clockOffset = ahead
+}
+
+// RowsRead returns the number of rows that transactions have read. Tests measure the work of a call with it.
+func (m *Memory) RowsRead() int {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.rowsRead
 }
 
 // Snapshot prints the rows that have not expired, by table and key.
@@ -135,6 +143,7 @@ func (memorySession) lockRows(*definition, []any)      {}
 func (memorySession) load(*definition, any)            {}
 
 func (s memorySession) get(t *definition, key any) (any, bool) {
+	s.db.rowsRead++
 	row, found := s.rowsOf(t).indexes[0].Get(t.keyOf(key))
 	return row, found && !t.hasExpired(row, s.clock)
 }
@@ -185,6 +194,7 @@ func (s memorySession) visit(i *index, r Range, each func(row any)) {
 			return true
 		}
 		each(row)
+		s.db.rowsRead++
 		visited++
 		return visited != r.Limit
 	}

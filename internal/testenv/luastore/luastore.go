@@ -26,6 +26,7 @@ type Store struct {
 	keys keyspace
 
 	clockOffset time.Duration
+	commands    int
 
 	// Of the current run.
 	declared map[string]bool
@@ -147,6 +148,7 @@ func (m *Store) call(vm *lua.LState) int {
 			vm.RaiseError("the script has not declared the key %s", key)
 		}
 	}
+	m.commands++
 	m.wrote = m.wrote || !slices.Contains(readCommands, args[0])
 	vm.Push(toLua(vm, command(&m.keys, args[1:])))
 	return 1
@@ -183,6 +185,13 @@ func (m *Store) Snapshot() map[string]string {
 		}
 	}
 	return snapshot
+}
+
+// Commands returns the number of Redis commands that scripts have run.
+func (m *Store) Commands() int {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.commands
 }
 
 // SetClockOffset makes the backend's clock differ from the host's.

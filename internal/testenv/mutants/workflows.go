@@ -67,6 +67,18 @@ func workflowMutants() []mutant {
 			old: "if not isKept[s.index] then outrun", new: "if isKept then outrun",
 		},
 		{
+			bug: "workflow: the races that a script sets aside use up its budget", file: dir + "redisstore/lua/rescan.lua", pkg: "./" + dir, test: "TestRaces/lua/one_success_decides_many_races",
+			old: "budget = budget + 1 --", new: "--", says: "have not decided",
+		},
+		{
+			bug: "workflow: a script sets all races aside", file: dir + "redisstore/lua/rescan.lua", pkg: "./" + dir, test: "TestTheWorkOfACallDoesNotGrowWithTheRaces/lua",
+			old: " or #races > MAX_DEFERRED_RACES then", new: " then", says: "grows from",
+		},
+		{
+			bug: "workflow: a transaction sets all races aside", file: dir + "tablestore/work.go", pkg: "./" + dir, test: "TestTheWorkOfACallDoesNotGrowWithTheRaces/memory",
+			old: "c.decideRaces(working, c.maxDeferredRaces) || ", new: "", says: "grows from",
+		},
+		{
 			bug: "workflow: a duplicate forgets the skips", file: dir + "choice.go", pkg: simulation, test: "TestStepThatIsDoneBeforeMakesTheSameChoice",
 			old: "r.repeatChoice(ctx, r.doneChoice)", new: "r.repeatChoice(ctx, r.doneChoice[:0])",
 		},

@@ -15,6 +15,8 @@ type change struct {
 	budget  float64 // the work that is left, in steps
 	effects model.Effects
 
+	maxDeferredRaces int // see Limits
+
 	workflows map[string]*openWorkflow // nil for a run that does not exist
 	opened    []*openWorkflow
 	releases  []release

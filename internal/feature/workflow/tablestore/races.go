@@ -12,7 +12,7 @@ import (
 // The stores derive the consequences of an outcome in different orders, and a race looks at steps that are not
 // complete. So it is decided only when its workflow has no other work, and the lowest step goes first.
 
-// MaxDeferredRaces bounds the work of a call. Any further race is decided without waiting for other work.
+// MaxDeferredRaces is the usual value of Limits.DeferredRaces.
 const MaxDeferredRaces = 1000
 
 // isRace reports whether a task is for a first step with a winner.

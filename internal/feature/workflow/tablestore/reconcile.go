@@ -36,7 +36,7 @@ type reconciler struct {
 
 // Reconcile spends one budget on several transactions. After an error it returns the effects of the earlier ones.
 func (t *tables) Reconcile(ctx context.Context, runs []string, endsRound bool) (model.Effects, error) {
-	all, budget := model.Effects{Began: time.Now()}, t.budget
+	all, budget := model.Effects{Began: time.Now()}, t.limits.Budget
 	for {
 		part := runs[:min(len(runs), reconciledAtOnce)]
 		runs = runs[len(part):]

@@ -28,15 +28,25 @@ const (
 // reconciler, and the rows of its workflows. The lock on such a row covers all rows of that run.
 type tables struct {
 	*state.Store
-	budget float64 // tests make it smaller
+	limits Limits
+}
+
+// Limits bound the work of one call. Tests make them smaller.
+type Limits struct {
+	// Budget is the work that the call may do, in steps.
+	Budget float64
+	// DeferredRaces is the most races that the call sets aside. Any further race is decided without waiting for other work.
+	DeferredRaces int
 }
 
 // New returns the store on the tables of shared.
-func New(shared *state.Store) model.Store { return NewWithBudget(shared, CallBudget) }
+func New(shared *state.Store) model.Store {
+	return NewWithLimits(shared, Limits{Budget: CallBudget, DeferredRaces: MaxDeferredRaces})
+}
 
-// NewWithBudget is New with another limit on the work of one call.
-func NewWithBudget(shared *state.Store, budget float64) model.Store {
-	return &tables{Store: shared, budget: budget}
+// NewWithLimits is New with other limits on the work of one call.
+func NewWithLimits(shared *state.Store, limits Limits) model.Store {
+	return &tables{Store: shared, limits: limits}
 }
 
 func (t *tables) Quietly() model.Store { return New(t.Quiet()) }
@@ -70,7 +80,7 @@ func runsOf[T interface{ RunName() string }](items []T) []string {
 func (t *tables) change(ctx context.Context, rules func(*change)) (model.Effects, error) {
 	began := time.Now()
 	e, err := state.Query(ctx, t.Store, func(tx *table.Tx) model.Effects {
-		c := &change{tx: tx, sets: setsOf(tx), budget: t.budget, workflows: map[string]*openWorkflow{}}
+		c := &change{tx: tx, sets: setsOf(tx), budget: t.limits.Budget, maxDeferredRaces: t.limits.DeferredRaces, workflows: map[string]*openWorkflow{}}
 		rules(c)
 		c.save()
 		return c.effects

@@ -101,9 +101,9 @@ func (c *change) doRound(working []*openWorkflow) bool {
 		return true
 	}
 	// Only races are left in memory. A race reads steps that other tasks may yet change, so the stored tasks run first.
-	// Above MaxDeferredRaces, a race is decided early: a bound on this call's work then counts for more than that order.
+	// Above maxDeferredRaces, a race is decided early: a bound on this call's work then counts for more than that order.
 	// decideRaces(working, n) runs one race of each workflow that has more than n.
-	return c.decideRaces(working, MaxDeferredRaces) || c.loadTasks(working) || c.decideRaces(working, 0)
+	return c.decideRaces(working, c.maxDeferredRaces) || c.loadTasks(working) || c.decideRaces(working, 0)
 }
 
 // takeTasks removes the tasks of one kind from the workflows and returns them. It leaves the races.
