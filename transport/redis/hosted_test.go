@@ -3,6 +3,7 @@ package redis
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/internal/shared/setuperr"
+	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/everyoutcome"
 	"github.com/goconsumer/consumer/internal/testenv/testcert"
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
@@ -158,17 +160,29 @@ func TestProviderURLs(t *testing.T) {
 			t.Errorf("%s does not select the transport", url)
 		}
 		w.url = url
-		s, _ := w.open(Options{TLS: &tls.Config{MinVersion: tls.VersionTLS12}})
-		conn := broker.NewBlockingConn(s.queue, time.Second, broker.ByUnblock, nil)
+		// A source would open several connections at once, whose handshakes wait for each other within the dial's timeout.
+		d := w.driver(Options{TLS: &tls.Config{MinVersion: tls.VersionTLS12}})
+		q, _, err := d.resolve(binding())
+		testenv.Must(t, err)
+		_, err = d.Inspect(t.Context(), binding())
+		testenv.Must(t, err)
+		conn := broker.NewBlockingConn(q, time.Second, broker.ByUnblock, nil)
 		t.Cleanup(conn.Close)
 		if user, err := conn.Client.ACLWhoAmI(t.Context()).Result(); user != want {
 			t.Errorf("%s: user %q, %v", url, user, err)
 		}
 	}
 	w.url = "rediss://" + secure.Addr + "?ssl_cert_reqs=required"
-	if _, err := w.driver(Options{}).Inspect(t.Context(), binding()); !setuperr.Is(err) {
+	// Go would load the system's CAs during the handshake, which on a busy machine takes longer than the dial may.
+	trustsNoCA := &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: x509.NewCertPool()}
+	_, err := w.driver(Options{TLS: trustsNoCA}).Inspect(t.Context(), binding())
+	if !setuperr.Is(err) || !errors.As(err, new(x509.UnknownAuthorityError)) {
 		t.Errorf("an unknown CA: %v", err)
 	}
+	w.url = "unix://" + socket
+	s, _ := w.open(Options{})
+	w.push(job("a"))
+	w.settleAll(s, core.VerdictDone, w.receive(s, 1)...)
 }
 
 func FuzzCheckURLHidesThePassword(f *testing.F) {
