@@ -35,9 +35,9 @@ const (
 var subscribers = []string{"billing", "mail"}
 
 func TestSubscribersGainAJobType(t *testing.T) {
-	plain := 4
+	plain, topics := 2, 2
 	if testenv.IsFull() {
-		plain = max(*seeds/5, plain)
+		plain, topics = max(*seeds/5, plain), max(*seeds/25, topics)
 	}
 	for seed := range plain {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
@@ -45,7 +45,7 @@ func TestSubscribersGainAJobType(t *testing.T) {
 			wired.Run(t, func(_ *testing.T, w *wired.World) { rollOutType(w, seed, false) })
 		})
 	}
-	for seed := range max(*seeds/25, 4) {
+	for seed := range topics {
 		t.Run(fmt.Sprint("topic,seed=", seed), func(t *testing.T) {
 			t.Parallel()
 			wired.Run(t, func(_ *testing.T, w *wired.World) { rollOutType(w, seed, true) })

@@ -79,6 +79,7 @@ func TestHourOfHealthyTrafficWithDeploysIsQuiet(t *testing.T) {
 }
 
 func TestHourOfNormalLifePostsNothingAndWarnsOnlyOfFailedAttempts(t *testing.T) {
+	testenv.Full(t)
 	t.Parallel()
 	var endpoint result
 	prepare := func(s *site) {

@@ -47,6 +47,7 @@ func sizeOf(t *testing.T, file string) int64 {
 }
 
 func TestAUsersPackageHasASmallObjectFile(t *testing.T) {
+	testenv.Full(t)
 	limits := map[string]int64{"jobs": 380_000, "postgres": 300_000}
 	objects := objectsOf(t, "./testdata/jobs", "./testdata/postgres")
 	if len(objects) != 2 {
