@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer"
 	"github.com/goconsumer/consumer/core"
 	"github.com/goconsumer/consumer/core/drivertest"
+	"github.com/goconsumer/consumer/internal/testenv"
 )
 
 // startLog records when the jobs of each type started, on the clock of a synctest bubble.
@@ -53,6 +54,7 @@ func publishTimes(t *testing.T, c *consumer.Client, n int, jobType string, optio
 }
 
 func TestRateLimitPacesJobsWithoutSpendingAttempts(t *testing.T) {
+	testenv.NotShort(t)
 	for _, c := range []struct {
 		limit consumer.RateLimit
 		jobs  int
@@ -105,6 +107,7 @@ func TestUniqueIdempotentAndScheduledJobs(t *testing.T) {
 }
 
 func TestKeysThatDifferInInvalidBytesAreDistinct(t *testing.T) {
+	testenv.NotShort(t)
 	for name, option := range map[string]func(key string) consumer.PublishOption{
 		"unique":         func(key string) consumer.PublishOption { return consumer.Unique(key, time.Hour) },
 		"until finished": consumer.UniqueUntilFinished,

@@ -16,6 +16,7 @@ import (
 	"github.com/goconsumer/consumer/internal/engineapi/bounds"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/shapes"
 )
 
@@ -100,6 +101,7 @@ func has(jobs rows, id string) bool {
 }
 
 func TestBatchesFillBeyondTheConcurrency(t *testing.T) {
+	testenv.NotShort(t)
 	for name, others := range map[string]map[string]core.Handler{"alone": nil, "beside a plain handler": {"plain": succeed}} {
 		for _, staged := range []bool{false, true} {
 			t.Run(fmt.Sprint(name, ", staged ", staged), func(t *testing.T) {

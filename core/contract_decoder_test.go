@@ -14,6 +14,7 @@ import (
 	"github.com/goconsumer/consumer/internal/deadops"
 	"github.com/goconsumer/consumer/internal/engineapi/eventkind"
 	"github.com/goconsumer/consumer/internal/engineapi/jobrun"
+	"github.com/goconsumer/consumer/internal/testenv"
 )
 
 // words decodes a body "TYPE ID [MEMBER JSON]".
@@ -285,6 +286,7 @@ func TestAMessageWaitsUntilItIsDueBeforeItNeedsAHandler(t *testing.T) {
 }
 
 func TestSmallMessagesWithLargePayloadsAreNotAllDecodedAtOnce(t *testing.T) {
+	testenv.NotShort(t)
 	onBroker(t, drivertest.Republishing(), func(s *fixture) {
 		large := []byte(`["` + strings.Repeat("x", 600<<10) + `"]`)
 		const slots = 4

@@ -114,7 +114,7 @@ part_packages() {
 part_race-all() {
 	local packages
 	mapfile -t packages < <(packages_of ./... ./integration/... ./examples/... ./internal/testenv/...)
-	race_test -p 2 -short "${packages[@]}"
+	race_test -p 2 -skip ^TestConformance$ "${packages[@]}"
 }
 
 part_modules-all() { in_workspace full_test ./examples/nats/... ./integration/{bench,example,orm}/...; }

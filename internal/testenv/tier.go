@@ -22,7 +22,8 @@ func Full(t testing.TB) {
 	}
 }
 
-// NotShort skips the test under -short. Helpers that start a server or build a program call it.
+// NotShort skips the test under -short. Helpers that start a server or build a program call it, and so does
+// a simulation that would take many seconds under the race detector.
 func NotShort(t testing.TB) {
 	t.Helper()
 	if testing.Short() {

@@ -70,6 +70,7 @@ func TestALookupOnADeadConnectionIsNoOutage(t *testing.T) {
 }
 
 func TestASlowStoreSlowsJobsDownAndLosesNoUpdate(t *testing.T) {
+	testenv.NotShort(t)
 	const jobs = 800 // more than the buffer holds
 	payload := `["` + strings.Repeat("x", 60_000) + `"]`
 	for _, latency := range []time.Duration{10 * time.Millisecond, 800 * time.Millisecond} {
@@ -88,6 +89,7 @@ func TestASlowStoreSlowsJobsDownAndLosesNoUpdate(t *testing.T) {
 }
 
 func TestASlowStoreIsAskedInBatches(t *testing.T) {
+	testenv.NotShort(t)
 	withSystem(t, tracking.Options{}, answer, func(t *testing.T, s *system) {
 		const jobs, latency = 5000, 300 * time.Millisecond
 		s.latency.Store(int64(latency))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/transport/kafka/internal/offsets"
 )
 
@@ -43,6 +44,7 @@ func TestMaxWindowFitsTheMetadataInAnyOrder(t *testing.T) {
 }
 
 func TestFinishedOffsetsAlwaysFitTheMetadata(t *testing.T) {
+	testenv.NotShort(t)
 	t.Parallel()
 	random := rand.New(rand.NewPCG(7, 8))
 	for _, slots := range []int{40, 400, 4000} {
@@ -103,6 +105,7 @@ func TestDispatchWaitsForRoomInTheMetadata(t *testing.T) {
 
 // Records complete in random order, and half of them are retried in place.
 func TestInPlaceRetriesAlwaysFitTheMetadata(t *testing.T) {
+	testenv.NotShort(t)
 	t.Parallel()
 	random := rand.New(rand.NewPCG(9, 10))
 	const first, n, slots, now = 1_000_000, 20_000, 30, 1_796_000_000_000
