@@ -2,8 +2,6 @@ package compat
 
 import (
 	"fmt"
-	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -53,21 +51,6 @@ func lookUpVariable(name string) (string, bool) {
 		"SR_KEY": "key", "SR_SECRET": "secret",
 	}[name]
 	return value, isSet
-}
-
-// initConfigs returns the files that the release's init command writes.
-func initConfigs(t *testing.T) map[string]string {
-	program := filepath.Join(releaseDir(t), "bin", "compat-consumer")
-	goCommand(t, releaseDir(t), "build", "-buildvcs=false", "-ldflags=-w", "-o", program, "./cmd/consumer")
-	files := map[string]string{}
-	for _, flag := range []string{"--transport=redis", "--transport=postgres", "--transport=amqp", "--transport=kafka", "--php", "--python", "--node"} {
-		dir := t.TempDir()
-		if output, err := exec.CommandContext(t.Context(), program, "init", flag, dir).CombinedOutput(); err != nil {
-			t.Fatalf("init %s: %v\n%s", flag, err, output)
-		}
-		files["init"+flag] = read(t, dir, "consumer.yaml")
-	}
-	return files
 }
 
 // yamlSamples returns the samples by page and line.

@@ -19,7 +19,7 @@ import (
 )
 
 // release is the commit whose docs are the promise.
-const release = "d5e742b"
+const release = "8a2ca18b"
 
 const (
 	module = "github.com/goconsumer/consumer"
@@ -33,7 +33,7 @@ var extractRelease = sync.OnceValues(func() ([]byte, error) { return exec.Comman
 // releaseDir returns the directory with the release's files.
 func releaseDir(t *testing.T) string {
 	t.Helper()
-	testenv.Full(t)
+	testenv.NotShort(t)
 	printed, err := extractRelease()
 	if err != nil {
 		testserver.Missing(t, "baseline", "scripts/baseline.sh needs a clone with full history: "+err.Error())

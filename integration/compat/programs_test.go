@@ -36,6 +36,7 @@ var surroundings = []string{
 	`var CloseOrder = consumer.Define[Order]("orders", "order.close")`,
 	`var SendReceipt = consumer.Define[Order]("orders", "order.receipt")`,
 	"var pool *pgxpool.Pool",
+	"var client *consumer.Client",
 	"var errCardDeclined, errOrderDeleted, errGatewayBusy, errNotPaidYet error",
 	"var charge func(context.Context, Order) error",
 	"var checkout func(context.Context, *consumer.Client)",

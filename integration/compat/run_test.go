@@ -4,8 +4,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -18,25 +16,23 @@ import (
 // run is a test of another package that follows a part of the docs, which it finds with e2e.Docs.
 type run struct {
 	key, pkg, test string
-	// pages are set if make test-frameworks runs the test on this tree's version of them.
-	pages []string
 }
 
 var runs = []run{
-	{key: "laravel", pkg: "frameworks", test: "TestTheFirstExampleOfLaravelRunsOnTheNewestVersion", pages: []string{"laravel.md"}},
-	{key: "django-celery", pkg: "frameworks", test: "TestTheFirstExamplesOfDjangoAndCeleryRunInOneProject", pages: []string{"django.md", "celery.md"}},
-	{key: "nestjs", pkg: "frameworks", test: "TestTheFirstExampleOfNestJSRunsOnTheNewestVersion", pages: []string{"nestjs.md"}},
+	{key: "laravel", pkg: "frameworks", test: "TestTheFirstExampleOfLaravelRunsOnTheNewestVersion"},
+	{key: "django-celery", pkg: "frameworks", test: "TestTheFirstExamplesOfDjangoAndCeleryRunInOneProject"},
+	{key: "nestjs", pkg: "frameworks", test: "TestTheFirstExampleOfNestJSRunsOnTheNewestVersion"},
 	{key: "examples/workers", pkg: "workers", test: "TestExampleWorkers"},
 }
 
 func TestSamplesInOtherLanguagesStillRun(t *testing.T) {
+	testenv.Full(t)
 	t.Parallel()
 	testenv.Transport(t, "redis")
 	testenv.Transport(t, "postgres")
 	docs := releaseDocsWithTheseLibraries(t)
 	tests := map[string][]string{}
-	due := slices.DeleteFunc(slices.Clone(runs), func(r run) bool { return r.isCoveredByTestFrameworks(t) })
-	for _, r := range due {
+	for _, r := range runs {
 		tests[r.pkg] = append(tests[r.pkg], r.test)
 	}
 	outputs := map[string]string{}
@@ -45,7 +41,7 @@ func TestSamplesInOtherLanguagesStillRun(t *testing.T) {
 	}
 
 	causes := map[string]string{}
-	for _, r := range due {
+	for _, r := range runs {
 		output := outputs[r.pkg]
 		switch {
 		case strings.Contains(output, "--- FAIL: "+r.test+" "):
@@ -82,25 +78,4 @@ func goTest(t *testing.T, docs, pkg string, tests []string) string {
 		t.Fatalf("%s: %v\n%s", command, err, output)
 	}
 	return string(output)
-}
-
-// isCoveredByTestFrameworks reports whether the caller, such as CI, also runs make test-frameworks, and that has the same samples.
-func (r run) isCoveredByTestFrameworks(t *testing.T) bool {
-	if os.Getenv("CONSUMER_TEST_FRAMEWORKS_TOO") != "1" || len(r.pages) == 0 {
-		return false
-	}
-	for _, page := range r.pages {
-		now, _ := os.ReadFile(filepath.Join(tree, "docs/guide", page)) // a page that has moved counts as changed
-		if !slices.Equal(firstSectionsCode(string(now)), firstSectionsCode(read(t, releaseDir(t), "docs/guide", page))) {
-			return false
-		}
-	}
-	t.Logf("%s is left to make test-frameworks", r.key)
-	return true
-}
-
-// firstSectionsCode returns the code blocks and spans above a page's second heading, where its first example is.
-func firstSectionsCode(page string) []string {
-	parts := strings.Split(page, "\n## ")
-	return regexp.MustCompile("(?s)```.*?```|`.*?`").FindAllString(strings.Join(parts[:min(2, len(parts))], "\n"), -1)
 }

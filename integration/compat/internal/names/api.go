@@ -1,15 +1,8 @@
 package names
 
 import (
-	"bytes"
-	"fmt"
-	"go/importer"
 	"go/token"
 	"go/types"
-	"io"
-	"maps"
-	"os"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -29,37 +22,6 @@ type API struct {
 
 // private matches the directories of internal packages, examples and test harnesses.
 var private = regexp.MustCompile(`(^|/)internal(/|$)|^examples/|^integration/`)
-
-// Load compiles the public packages of the module in dir.
-func Load(dir, module string) (*API, error) {
-	paths, err := goList(dir, "-f", `{{if and .GoFiles (ne .Name "main")}}{{.ImportPath}}{{end}}`, "./...")
-	if err != nil {
-		return nil, err
-	}
-	paths = slices.DeleteFunc(paths, func(path string) bool { return private.MatchString(strings.TrimPrefix(path, module+"/")) })
-	lines, err := goList(dir, append([]string{"-deps", "-export", "-f", "{{.ImportPath}} {{.Export}}"}, paths...)...)
-	if err != nil {
-		return nil, err
-	}
-	exports := map[string]string{}
-	for _, line := range lines {
-		path, file, _ := strings.Cut(line, " ")
-		exports[path] = file
-	}
-	open := func(path string) (io.ReadCloser, error) { return os.Open(exports[path]) }
-	return newAPI(module, importer.ForCompiler(token.NewFileSet(), "gc", open), slices.Sorted(maps.Keys(exports)))
-}
-
-func goList(dir string, args ...string) ([]string, error) {
-	var stderr bytes.Buffer
-	list := exec.Command("go", append([]string{"-C", dir, "list"}, args...)...)
-	list.Stderr = &stderr
-	output, err := list.Output()
-	if err != nil {
-		return nil, fmt.Errorf("list the packages in %s: %w\n%s", dir, err, &stderr)
-	}
-	return strings.FieldsFunc(string(output), func(r rune) bool { return r == '\n' }), nil
-}
 
 // newAPI takes the sorted paths of all packages that the importer has.
 func newAPI(module string, importer types.Importer, paths []string) (*API, error) {
