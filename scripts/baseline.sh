@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # Usage: baseline.sh [RELEASE...]
-# Prints a directory with the source of each release. The default is every release that this tree must stay compatible with.
+# Prints a directory with the source of each release. The default is the last release.
 . "$(dirname "$0")/common.sh"
 
-[ $# -gt 0 ] || set -- aac609e 8ab7b53 32e2c20 426c474 c0732c3 37db119 69fe5c6 d5e742b
+[ $# -gt 0 ] || set -- 8a2ca18b
 for release; do
 	directory=$cache/release-$release
 	if [ ! -d "$directory" ]; then

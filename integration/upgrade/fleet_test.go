@@ -14,8 +14,8 @@ import (
 	"github.com/goconsumer/consumer/internal/testenv/testredis"
 )
 
-// The steps of this test are those under "Upgrade steps" in the changelog. Change them together.
-func TestAFleetIsUpgradedByTheStepsOfTheChangelog(t *testing.T) {
+// If the changelog gains an upgrade step that affects a deploy, add it here.
+func TestAFleetIsUpgradedHostByHost(t *testing.T) {
 	t.Parallel()
 	binary := build(t, lastRelease, workerPackage)
 	e2e.On(t, func(t *testing.T, b e2e.Broker) {
@@ -24,21 +24,14 @@ func TestAFleetIsUpgradedByTheStepsOfTheChangelog(t *testing.T) {
 		grantAsReleased(t, store, "consumer", "tracking")
 		l.Edit("transports:\n", fmt.Sprintf("transports:\n  store: {url: 'redis://consumer:secret@%s'}\n", store.Addr))
 		f := startFleet(l, binary, "store")
-
-		const missing = "+hgetall +hlen"
-		_, findings, _ := f.current.Run(f.current.Binary, "doctor")
-		if !strings.Contains(findings, missing) {
-			t.Errorf("doctor does not ask for %s:\n%s", missing, findings)
-		}
-		wantExit78(f.current, missing, "run", "--all")
-		testenv.Must(t, store.Client().ACLSetUser(t.Context(), "consumer", strings.Fields(missing)...).Err())
-
 		f.replaceHosts()
 		f.check()
 	}, "Redis", "RabbitMQ", "Kafka")
 	t.Run("PostgreSQL", func(t *testing.T) {
 		t.Parallel()
-		f := startFleet(postgresLab(t, binary), binary, "pg")
+		l := e2e.NewPlay(t, e2e.NewEmptyPostgres(t), "1")
+		migrate(e2e.CLI{Lab: l, Binary: binary})
+		f := startFleet(l, binary, "pg")
 		migrate(f.current) // beside the old hosts
 		f.replaceHosts()
 		f.check()
@@ -98,16 +91,15 @@ func (f *fleet) load(publisher, operator e2e.CLI) {
 	f.cancelled = append(f.cancelled, delayed)
 }
 
-// replaceHosts stops the old programs before it starts the new ones.
+// replaceHosts keeps jobs in flight throughout. While both releases run, each cancels a job of the other.
 func (f *fleet) replaceHosts() {
 	f.load(f.old, f.old)
-	for _, host := range f.oldHosts {
-		host.Stop(limit)
-	}
+	f.oldHosts[0].Stop(limit)
+	f.work(f.current)
 	f.load(f.old, f.current)
-	for range f.oldHosts {
-		f.work(f.current)
-	}
+	f.load(f.current, f.old)
+	f.oldHosts[1].Stop(limit)
+	f.work(f.current)
 	f.load(f.current, f.current)
 }
 

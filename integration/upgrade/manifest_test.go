@@ -1,7 +1,6 @@
 package upgrade
 
 import (
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -11,26 +10,24 @@ import (
 
 func TestAStoppedServiceIsOperatedByItsOldManifest(t *testing.T) {
 	t.Parallel()
-	source, err := filepath.Abs("testdata/service.go")
-	testenv.Must(t, err)
-	program := build(t, lastRelease, source)
-	onBothStores(t, nil, func(t *testing.T, old, current e2e.CLI) {
+	onStores(t, andRecent(manifestRelease), func(t *testing.T, u *upgrade) {
 		// The lab's other ways to run a program pass its config file.
 		start := func(binary e2e.Binary, args string) *e2e.Program {
 			path, err := binary()
 			testenv.Must(t, err)
-			return old.StartShell([]string{"PROGRAM=" + path, "URL=" + old.Broker.URL()}, `exec "$PROGRAM" `+args)
+			return u.StartShell([]string{"PROGRAM=" + path, "URL=" + u.Broker.URL()}, `exec "$PROGRAM" `+args)
 		}
 		run := func(c e2e.CLI, command string) string {
 			program := start(c.Binary, command+` --url="$URL"`)
 			program.Wait(limit)
 			return program.Stdout.String() + program.Stderr.String()
 		}
-		service := start(program, `"$URL"`)
-		e2e.Eventually(t, limit, "the job is dead", func() bool { return strings.Contains(run(old, "jobs ls --state=dead"), "order-7") })
-		service.Stop(limit)
-
-		migrate(current)
+		u.restore("manifest", nil, func(old e2e.CLI) {
+			service := start(build(t, u.release, "testdata/service.go"), `"$URL"`)
+			e2e.Eventually(t, limit, "the job is dead", func() bool { return strings.Contains(run(old, "jobs ls --state=dead"), "order-7") })
+			service.Stop(limit)
+		})
+		migrate(u.CLI)
 		for _, step := range []struct{ command, want string }{
 			{"stats", "archive"},
 			{"dlq ls --process=orders", "the gateway refuses"},
@@ -38,9 +35,10 @@ func TestAStoppedServiceIsOperatedByItsOldManifest(t *testing.T) {
 			{"jobs ls --state=ready", "order-7"},
 			{"stats -o json --process=orders", `"keys"`},
 		} {
-			if printed := run(current, step.command); !strings.Contains(printed, step.want) {
+			printed := run(u.CLI, step.command)
+			if !strings.Contains(printed, step.want) {
 				t.Errorf("%s: want %q in:\n%s", step.command, step.want, printed)
 			}
 		}
-	}, lastRelease)
+	})
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/goconsumer/consumer/integration/internal/e2e"
+	"github.com/goconsumer/consumer/internal/testenv"
 	"github.com/goconsumer/consumer/internal/testenv/testserver"
 )
 
@@ -66,21 +67,25 @@ func (a nestApp) records() (records any) {
 }
 
 func TestOldNestJSRecordsOpenWhole(t *testing.T) {
+	testenv.Full(t)
 	t.Parallel()
-	binary := build(t, keysRelease, workerPackage)
-	l := e2e.NewRedisLab(t, "{}")
-	old := newNestApp(l, sourceOf(t, keysRelease), binary)
-	current := newNestApp(l, "../..", e2e.Worker)
-	host := old.work()
-	old.step("run")
-	host.Stop(limit)
-	old.step("enqueue")
-
-	want := old.records()
-	got := current.records()
-	if !includes(got, want) {
-		t.Errorf("the records:\n got %v\nwant %v", got, want)
-	}
-	current.work()
-	current.step("finish")
+	matrix{releases: andRecent(keysRelease), brokers: []string{"Redis"}}.run(t, func(t *testing.T, u *upgrade) {
+		u.Configure("{}")
+		current := newNestApp(u.Lab, "../..", u.Binary)
+		var want any
+		u.restore("nestjs", notes{"records": &want}, func(old e2e.CLI) {
+			app := newNestApp(u.Lab, sourceOf(t, u.release), old.Binary)
+			host := app.work()
+			app.step("run")
+			host.Stop(limit)
+			app.step("enqueue")
+			want = app.records()
+		})
+		got := current.records()
+		if !includes(got, want) {
+			t.Errorf("the records:\n got %v\nwant %v", got, want)
+		}
+		current.work()
+		current.step("finish")
+	})
 }

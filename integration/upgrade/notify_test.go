@@ -1,6 +1,8 @@
 package upgrade
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -56,38 +58,52 @@ func (h *webhook) await(t *testing.T, n int) (posts []notification) {
 
 func TestOldPendingNotificationIsSentAndAnAnnouncedOneIsNot(t *testing.T) {
 	t.Parallel()
-	fromKeysRelease(t, nil, func(t *testing.T, old, current e2e.CLI) {
+	onStores(t, andRecent(keysRelease, heldRelease), func(t *testing.T, u *upgrade) {
 		hook := &webhook{}
 		server := httptest.NewServer(hook)
 		t.Cleanup(server.Close)
-		old.Append(fmt.Sprintf("notify: {url: %q}\n", server.URL))
-		// These open two problems: a dead job and a failed workflow.
-		old.Publish(failing)
-		submit(old, "failed", "a: {type: play.job, payload: {do: [FAIL]}}")
-		host := old.Work()
-		hook.await(t, 2)
-		host.Stop(limit)
-		before := hook.await(t, 2)
+		u.Append(fmt.Sprintf("notify: {url: %q}\n", server.URL))
+		// The state store keeps the notifications of a webhook under a hash of its URL.
+		hash := sha256.Sum256([]byte(server.URL))
+		u.aliases = map[string]string{"webhook": hex.EncodeToString(hash[:12])}
+		// Earlier releases have posted the details without this key.
+		addDetails := func() { u.Edit("notify: {", "notify: {details: true, ") }
+		var before []notification
+		u.restore("notifications", notes{"posts": &before}, func(old e2e.CLI) {
+			if slices.Contains(since(typesRelease), u.release) {
+				addDetails()
+			}
+			// These open two problems: a dead job and a failed workflow.
+			old.Publish(failing)
+			submit(old, "failed", "a: {type: play.job, payload: {do: [FAIL]}}")
+			host := old.Work()
+			hook.await(t, 2)
+			host.Stop(limit)
+			before = hook.await(t, 2)
+		})
+		announced := before[0]
 		pending := before[1]
 
-		migrate(current)
-		current.Edit("notify: {", "notify: {details: true, ") // as the old release has posted
-		current.Work()
+		migrate(u.CLI)
+		addDetails()
+		u.Work()
 		// The oldest problem is sent first, so a repeat of the announced one would take this place.
-		next := hook.await(t, len(before)+1)[len(before)]
-		if next.ID == before[0].ID || !reflect.DeepEqual(next, pending) {
-			t.Errorf("after %s, the new host has posted\n%+v, want\n%+v", before[0].ID, next, pending)
+		next := hook.await(t, 1)[0]
+		if next.ID == announced.ID || !reflect.DeepEqual(next, pending) {
+			t.Errorf("after %s, the new host has posted\n%+v, want\n%+v", announced.ID, next, pending)
 		}
 	})
 }
 
 func TestAnOldSilenceHolds(t *testing.T) {
 	t.Parallel()
-	onBothStores(t, nil, func(_ *testing.T, old, current e2e.CLI) {
-		old.Append("notify: {url: 'http://127.0.0.1:1/unused'}\n") // No host runs, so nothing is posted.
-		old.Publish()
-		old.Command("notify", "silence", "no_worker:play", "--for=2h")
-		migrate(current)
-		awaitStatus(current, "silenced until")
-	}, addressesRelease, lastRelease)
+	onStores(t, andRecent(addressesRelease), func(_ *testing.T, u *upgrade) {
+		u.Append("notify: {url: 'http://127.0.0.1:1/unused'}\n") // No host runs, so nothing is posted.
+		u.restore("silence", nil, func(old e2e.CLI) {
+			old.Publish()
+			old.Command("notify", "silence", "no_worker:play", "--for=2h")
+		})
+		migrate(u.CLI)
+		awaitStatus(u.CLI, "silenced until")
+	})
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
+	"github.com/goconsumer/consumer/internal/testenv"
 )
 
 const (
@@ -29,38 +30,49 @@ steps:
 
 func TestOldRacesContinueUnderTheCurrentRules(t *testing.T) {
 	t.Parallel()
-	onBothStores(t, nil, func(_ *testing.T, old, current e2e.CLI) {
-		for _, file := range []string{vetoFile, parcelsFile, raceFile} {
-			submitFile(old, file)
-		}
-		old.Command("workflows", "signal", "veto", "manager", "--reject=no")
-		old.Command("workflows", "signal", "race", "ann")
-		migrate(current)
-		current.Command("workflows", "signal", "veto", "deputy")
-		current.Command("workflows", "signal", "parcels", "one")
-		current.Command("workflows", "signal", "parcels", "two")
-		current.Work()
-		awaitWorkflows(current, "succeeded", 3)
-		wantCounts(current, "veto", model.Counts{Total: 5, Succeeded: 3, Failed: 1, Skipped: 1})
-		wantCounts(current, "parcels", model.Counts{Total: 4, Succeeded: 4})
-		wantCounts(current, "race", model.Counts{Total: 3, Succeeded: 2, Skipped: 1})
-	}, heldRelease, lastRelease)
+	onStores(t, andRecent(heldRelease, manifestRelease), func(_ *testing.T, u *upgrade) {
+		u.restore("races", nil, func(old e2e.CLI) {
+			for _, file := range []string{vetoFile, parcelsFile, raceFile} {
+				submitFile(old, file)
+			}
+			old.Command("workflows", "signal", "veto", "manager", "--reject=no")
+			old.Command("workflows", "signal", "race", "ann")
+		})
+		migrate(u.CLI)
+		u.Command("workflows", "signal", "veto", "deputy")
+		u.Command("workflows", "signal", "parcels", "one")
+		u.Command("workflows", "signal", "parcels", "two")
+		u.Work()
+		awaitWorkflows(u.CLI, "succeeded", 3)
+		wantCounts(u.CLI, "veto", model.Counts{Total: 5, Succeeded: 3, Failed: 1, Skipped: 1})
+		wantCounts(u.CLI, "parcels", model.Counts{Total: 4, Succeeded: 4})
+		wantCounts(u.CLI, "race", model.Counts{Total: 3, Succeeded: 2, Skipped: 1})
+	})
 }
 
-func TestDuplicateOfAnOldStepSucceeds(t *testing.T) {
-	t.Parallel()
-	onBothStores(t, []string{"idempotency: {}"}, func(_ *testing.T, old, current e2e.CLI) {
-		submitFile(old, "id: original"+chargeSteps)
+// repeatOldWorkflow runs steps as the workflow "again", after a release has run them as "original".
+func repeatOldWorkflow(u *upgrade, scenario, steps string) {
+	u.Extend("idempotency: {}")
+	u.restore(scenario, nil, func(old e2e.CLI) {
+		submitFile(old, "id: original"+steps)
 		host := old.Work()
 		awaitWorkflows(old, "succeeded", 1)
 		host.Stop(limit)
-		migrate(current)
-		submitFile(current, "id: again"+chargeSteps)
-		current.Work()
-		awaitWorkflows(current, "succeeded", 2)
-		awaitPrinted(current, "duplicate of job", "jobs", "ls", "--output=json")
-		wantPrinted(current, "rows", "workflows", "show", "again", "--step=charge")
-	}, heldRelease, lastRelease)
+	})
+	migrate(u.CLI)
+	submitFile(u.CLI, "id: again"+steps)
+	u.Work()
+	awaitWorkflows(u.CLI, "succeeded", 2)
+	awaitPrinted(u.CLI, "duplicate of job", "jobs", "ls", "--output=json")
+}
+
+func TestDuplicateOfAnOldStepSucceeds(t *testing.T) {
+	testenv.Full(t)
+	t.Parallel()
+	onStores(t, andRecent(heldRelease, manifestRelease), func(_ *testing.T, u *upgrade) {
+		repeatOldWorkflow(u, "step-result", chargeSteps)
+		wantPrinted(u.CLI, "rows", "workflows", "show", "again", "--step=charge")
+	})
 }
 
 func TestDuplicateOfAnOldStepSkipsWhatThatSkipped(t *testing.T) {
@@ -69,16 +81,8 @@ func TestDuplicateOfAnOldStepSkipsWhatThatSkipped(t *testing.T) {
 steps:
   check: {type: play.job, payload: {skip: [refund]}, meta: {idempotencyKey: order-7}}
   refund: {type: report, needs: [check]}`
-	onBothStores(t, []string{"idempotency: {}"}, func(_ *testing.T, old, current e2e.CLI) {
-		submitFile(old, "id: original"+steps)
-		host := old.Work()
-		awaitWorkflows(old, "succeeded", 1)
-		host.Stop(limit)
-		migrate(current)
-		submitFile(current, "id: again"+steps)
-		current.Work()
-		awaitWorkflows(current, "succeeded", 2)
-		awaitPrinted(current, "duplicate of job", "jobs", "ls", "--output=json")
-		wantCounts(current, "again", model.Counts{Total: 2, Succeeded: 1, Skipped: 1})
-	}, lastRelease)
+	onStores(t, andRecent(manifestRelease), func(_ *testing.T, u *upgrade) {
+		repeatOldWorkflow(u, "step-skips", steps)
+		wantCounts(u.CLI, "again", model.Counts{Total: 2, Succeeded: 1, Skipped: 1})
+	})
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/goconsumer/consumer/integration/internal/e2e"
 	"github.com/goconsumer/consumer/internal/feature/workflow/model"
+	"github.com/goconsumer/consumer/internal/testenv"
 )
 
 const (
@@ -45,30 +46,27 @@ steps:
 
 func TestOldSignalsTimeoutsAndBranchesOpenWhole(t *testing.T) {
 	t.Parallel()
-	fromKeysRelease(t, nil, func(t *testing.T, old, current e2e.CLI) {
-		rejectedFile := strings.Replace(approvalFile, "approval", "rejected", 1)
-		for _, file := range []string{approvalFile, rejectedFile, earlyFile, branchesFile, timeoutFile} {
-			submitFile(old, file)
-		}
-		old.Command("workflows", "signal", "early", "approve", `--result={"big":9007199254740993}`)
-		old.Command("workflows", "signal", "rejected", "approve", "--reject=größer")
-		show := func(id string) []string { return []string{"workflows", "show", id} }
-		before := remember(old, show("approval"), show("rejected"), show("early"), show("branches"))
-
-		migrate(current)
-		before.expectOf(current)
-		current.Work()
-		awaitWorkflows(current, "succeeded", 2)
-		awaitWorkflows(current, "failed", 2)
-		wantPrinted(current, "9007199254740993", "workflows", "show", "early", "--output=json")
-		wantPrinted(current, "approval", "workflows", "ls", "--state=awaiting")
-		current.Command("workflows", "signal", "approval", "approve")
-		awaitWorkflows(current, "succeeded", 3)
-		var branches model.Status
-		current.Decode(&branches, show("branches")...)
-		if branches.Counts != (model.Counts{Total: 3, Succeeded: 2, Failed: 1}) {
-			t.Errorf("the branches have ended as %+v", branches)
-		}
+	onStores(t, andRecent(keysRelease, heldRelease), func(_ *testing.T, u *upgrade) {
+		var before outputs
+		u.restore("signals", notes{"before": &before}, func(old e2e.CLI) {
+			rejectedFile := strings.Replace(approvalFile, "approval", "rejected", 1)
+			for _, file := range []string{approvalFile, rejectedFile, earlyFile, branchesFile, timeoutFile} {
+				submitFile(old, file)
+			}
+			old.Command("workflows", "signal", "early", "approve", `--result={"big":9007199254740993}`)
+			old.Command("workflows", "signal", "rejected", "approve", "--reject=größer")
+			before = remember(old, showWorkflow("approval"), showWorkflow("rejected"), showWorkflow("early"), showWorkflow("branches"))
+		})
+		migrate(u.CLI)
+		before.expectOf(u.CLI)
+		u.Work()
+		awaitWorkflows(u.CLI, "succeeded", 2)
+		awaitWorkflows(u.CLI, "failed", 2)
+		wantPrinted(u.CLI, "9007199254740993", "workflows", "show", "early", "--output=json")
+		wantPrinted(u.CLI, "approval", "workflows", "ls", "--state=awaiting")
+		u.Command("workflows", "signal", "approval", "approve")
+		awaitWorkflows(u.CLI, "succeeded", 3)
+		wantCounts(u.CLI, "branches", model.Counts{Total: 3, Succeeded: 2, Failed: 1})
 	})
 }
 
@@ -97,13 +95,16 @@ func wantCounts(c e2e.CLI, id string, want model.Counts) {
 }
 
 func TestOldJoinDoesNotRunAfterAnOldRejection(t *testing.T) {
+	testenv.Full(t)
 	t.Parallel()
-	fromKeysRelease(t, nil, func(_ *testing.T, old, current e2e.CLI) {
-		submitFile(old, orderFile)
-		old.Command("workflows", "signal", "order", "check")
-		old.Command("workflows", "signal", "order", "approve", "--reject=no")
-		migrate(current)
-		current.Command("workflows", "signal", "order", "stock")
-		wantCounts(current, "order", model.Counts{Total: 5, Succeeded: 2, Failed: 1, Queued: 1, Skipped: 1})
+	onStores(t, andRecent(keysRelease, heldRelease), func(_ *testing.T, u *upgrade) {
+		u.restore("join", nil, func(old e2e.CLI) {
+			submitFile(old, orderFile)
+			old.Command("workflows", "signal", "order", "check")
+			old.Command("workflows", "signal", "order", "approve", "--reject=no")
+		})
+		migrate(u.CLI)
+		u.Command("workflows", "signal", "order", "stock")
+		wantCounts(u.CLI, "order", model.Counts{Total: 5, Succeeded: 2, Failed: 1, Queued: 1, Skipped: 1})
 	})
 }

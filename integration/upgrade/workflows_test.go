@@ -41,38 +41,43 @@ func awaitWorkflows(c e2e.CLI, state string, n int) {
 	})
 }
 
+func showWorkflow(id string) []string { return []string{"workflows", "show", id} }
+
 func TestOldWorkflowsSchedulesAndKeysOpenWhole(t *testing.T) {
 	t.Parallel()
-	fromEachStore(t, workflowsRelease, []string{"concurrency_limit: {limit: 4}", "debounce: {wait: 100ms}"}, openOldWorkflows)
-}
+	onStores(t, andRecent(workflowsRelease, postgresRelease, keysRelease, heldRelease), func(t *testing.T, u *upgrade) {
+		u.Extend("concurrency_limit: {limit: 4}")
+		u.Extend("debounce: {wait: 100ms}")
+		var owner, superseded string
+		var before outputs
+		u.restore("workflows", notes{"owner": &owner, "superseded": &superseded, "before": &before}, func(old e2e.CLI) {
+			submit(old, "done", "a: {type: report}", "b: {type: report, needs: [a]}")
+			submit(old, "failed", "a: {type: play.job, payload: {do: [FAIL]}}", "b: {type: report, needs: [a]}", "c: {type: report, needs: [b], when: always}")
+			host := old.Work()
+			awaitWorkflows(old, "succeeded", 1)
+			awaitWorkflows(old, "failed", 1)
+			host.Stop(limit)
+			submit(old, "queued", "a: {type: play.job}", "b: {type: play.job, needs: [a]}")
+			old.Command("schedules", "create", "tick", "--every=1s", "--process=play", "--type=play.job")
+			owner = old.Publish(untilFinished...)
+			superseded = old.Publish("--meta=debounceKey=d")
+			before = remember(old, showWorkflow("done"), showWorkflow("failed"), showWorkflow("queued"), []string{"workflows", "ls"})
+		})
+		migrate(u.CLI)
+		u.Edit("{wait: 100ms}", "{wait: 100ms, max_wait: 1h}") // By default, the old burst would end after a second.
+		before.expectOf(u.CLI)
+		wantDuplicateOf(u.CLI, owner, untilFinished...)
+		latest := u.Publish("--meta=debounceKey=d")
 
-func openOldWorkflows(t *testing.T, old, current e2e.CLI) {
-	submit(old, "done", "a: {type: report}", "b: {type: report, needs: [a]}")
-	submit(old, "failed", "a: {type: play.job, payload: {do: [FAIL]}}", "b: {type: report, needs: [a]}", "c: {type: report, needs: [b], when: always}")
-	host := old.Work()
-	awaitWorkflows(old, "succeeded", 1)
-	awaitWorkflows(old, "failed", 1)
-	host.Stop(limit)
-	submit(old, "queued", "a: {type: play.job}", "b: {type: play.job, needs: [a]}")
-	old.Command("schedules", "create", "tick", "--every=1s", "--process=play", "--type=play.job")
-	owner, superseded := old.Publish(untilFinished...), old.Publish("--meta=debounceKey=d")
-	show := func(id string) []string { return []string{"workflows", "show", id} }
-	before := remember(old, show("done"), show("failed"), show("queued"), []string{"workflows", "ls"})
-	migrate(current)
-	before.expectOf(current)
-	if got := current.Publish(untilFinished...); got != owner {
-		t.Errorf("a duplicate of %s was published as %s", owner, got)
-	}
-	latest := current.Publish("--meta=debounceKey=d")
-
-	current.Command("workflows", "retry", "failed")
-	current.Work()
-	awaitWorkflows(current, "succeeded", 2)
-	awaitWorkflows(current, "failed", 1)
-	current.AwaitState("complete", owner, latest)
-	current.AwaitState("discarded", superseded)
-	e2e.Eventually(t, limit, "the schedule goes on and the key is free", func() bool {
-		ticked := slices.ContainsFunc(current.RunIDs(), func(id string) bool { return strings.HasPrefix(id, "sched_tick") })
-		return ticked && current.Publish(untilFinished...) != owner
+		u.Command("workflows", "retry", "failed")
+		u.Work()
+		awaitWorkflows(u.CLI, "succeeded", 2)
+		awaitWorkflows(u.CLI, "failed", 1)
+		u.AwaitState("complete", owner, latest)
+		u.AwaitState("discarded", superseded)
+		e2e.Eventually(t, limit, "the schedule goes on and the key is free", func() bool {
+			ticked := slices.ContainsFunc(u.RunIDs(), func(id string) bool { return strings.HasPrefix(id, "sched_tick") })
+			return ticked && u.Publish(untilFinished...) != owner
+		})
 	})
 }

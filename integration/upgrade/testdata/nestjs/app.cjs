@@ -8,6 +8,9 @@ const { Module } = require("@nestjs/common");
 const requireLibrary = createRequire(`${process.env.LIBRARY}/package.json`);
 const { BullModule, Processor, Queue, runWorker, WorkerHost } = requireLibrary("goconsumer/nestjs");
 
+// The records become fixtures, which must not have the paths of a stack trace.
+Error.stackTraceLimit = 0;
+
 const connection = { url: process.env.REDIS_URL };
 const hour = 3_600_000;
 const text = "größer <&>";
