@@ -19,8 +19,9 @@ in_workspace() {
 	local modules workspace=$PWD/.build/go.work
 	mapfile -t modules < <(nested_modules)
 	mkdir -p .build
-	rm -f "$workspace"
-	GOWORK=$workspace go work init . "${modules[@]}"
+	# Another script may be using the workspace, so the file is replaced whole.
+	GOWORK=$workspace.$$.work go work init . "${modules[@]}"
+	mv "$workspace.$$.work" "$workspace"
 	GOWORK=$workspace "$@"
 }
 
@@ -58,10 +59,11 @@ apt_install() {
 	can_install || return 1
 	say "installing $* with apt-get"
 	{
+		flock 9 # apt-get fails while another one runs.
 		apt-get update -qq
 		# RUNLEVEL keeps the packages from starting their services.
 		RUNLEVEL=1 DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "$@"
-	} >&2
+	} >&2 9>/run/lock/consumer-apt
 }
 
 # selected TRANSPORT succeeds if CONSUMER_TEST_TRANSPORTS is empty or lists the transport.

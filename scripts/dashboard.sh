@@ -10,18 +10,20 @@ src=$PWD/internal/web/dashboard
 # npm packages stay out of the source tree, where Go tools would walk them.
 tools=$PWD/.build/dashboard
 
-install() {
+install() (
+	mkdir -p "$tools"
+	exec 9>"$tools/lock"
+	flock 9 # The linter and the browser tests may run at once.
 	cmp -s "$src/package-lock.json" "$tools/installed.json" && return
 	command -v npm >/dev/null || apt_install npm || {
 		say "npm was not found: install Node.js 26 or later"
 		exit 1
 	}
-	mkdir -p "$tools"
 	cp "$src/package.json" "$src/package-lock.json" "$tools"
 	(cd "$tools" && npm ci --ignore-scripts --no-audit --no-fund) >&2
 	find "$tools/node_modules" -name '*.go' -delete # gofmt would check them
 	cp "$src/package-lock.json" "$tools/installed.json"
-}
+)
 
 # vendor DIR copies the browser libraries and their licences to DIR.
 vendor() {

@@ -26,7 +26,7 @@ start() {
 		exit 1
 	}
 	command -v dockerd >/dev/null || apt_install docker.io
-	command -v docker >/dev/null || apt-get install -y -qq docker-cli >&2 # a separate package since Debian 13
+	command -v docker >/dev/null || apt_install docker-cli # a separate package since Debian 13
 	! docker info >/dev/null 2>&1 || return 0 # the package has started it
 	local directory=$cache/docker
 	mkdir -p "$directory"

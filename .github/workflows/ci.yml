@@ -21,7 +21,7 @@ jobs:
           - test-race test-browser test-container
           - check-generated lint test-frameworks
     env:
-      CONSUMER_REQUIRE_BROKERS: redis,amqp,kafka,postgres
+      CONSUMER_REQUIRE_BROKERS: redis,amqp,kafka,postgres,baseline
       CONSUMER_TEST_CHROMIUM: google-chrome # AppArmor denies the runner's Chromium its sandbox
     steps:
       - uses: actions/checkout@v7
