@@ -7,23 +7,19 @@
 . "$(dirname "$0")/common.sh"
 results=$PWD/.build/test
 
-cores=$(getconf _NPROCESSORS_ONLN)
+# This many packages run at once. Most wait for servers, and testserver.Admit limits their load.
+at_once=$(($(getconf _NPROCESSORS_ONLN) + 3))
 
 # go_test ARGUMENT... prints failures, the tests per server version and the reasons for skips.
-#
-# It runs more packages than there are cores, because most wait for servers. testserver.Admit limits their load.
-# Go reuses a package's result only if the variables that its tests read are unchanged. A test that uses
-# a server or another program looks it up in PATH, so a PATH that differs in each run makes it run again.
-go_test() {
-	PATH=$PATH:/nonexistent/$$-$RANDOM go test -json -vet=off -timeout=60m -p $((cores + 3)) "$@" |
-		tee -a "$results/$part.json" | "$results/report"
-}
+go_test() { test_events "$@" | report; }
 
 full_test() { CONSUMER_TEST_FULL=1 go_test "$@"; }
 
-# start_kit COMMAND... runs the conformance kit in the background. Its cases mostly wait for a lease or a session to end,
-# so they get twice the usual slots.
-start_kit() { CONSUMER_TEST_SLOTS=${CONSUMER_TEST_SLOTS:-$((16 * cores))} part=$part.kit "$@" & }
+# Go reuses a package's result only if the variables that its tests read are unchanged. A test that uses
+# a server or another program looks it up in PATH, so a PATH that differs in each run makes it run again.
+test_events() { PATH=$PATH:/nonexistent/$$-$RANDOM go test -json -vet=off -timeout=60m -p "$at_once" "$@"; }
+
+report() { tee -a "$results/$part.json" | "$results/report"; }
 
 # packages_of PATTERN EXCEPTION... prints the packages with tests that match the pattern of go list, and no exception.
 packages_of() {
@@ -47,9 +43,12 @@ part_quick() {
 	local status=0
 	# Both runs below would otherwise compile these at the same time.
 	go build ./cmd/consumer/cli
-	start_kit go_test -run "$broker_tests" "${transports[@]}" ./integration/delivery
-	go_test "${public_packages[@]}" || status=1
-	wait $! && return "$status"
+	# One run mostly waits for the brokers, and the other keeps the cores busy.
+	test_events -run "$broker_tests" "${transports[@]}" ./integration/delivery >"$results/brokers.json" &
+	test_events "${public_packages[@]}" >"$results/public.json" || status=1
+	wait $! || status=1
+	cat "$results"/{public,brokers}.json | report
+	return "$status"
 }
 
 part_internal() {
@@ -66,17 +65,12 @@ part_integration() {
 }
 
 # Without inlining and debug information, the detector's copy of all code compiles in half the time.
-race_flags=(-race '-gcflags=all=-l -dwarf=false')
-
-race_test() { go_test "${race_flags[@]}" "$@"; }
+race_test() { go_test -race -gcflags='all=-l -dwarf=false' "$@"; }
 
 part_race() {
-	local status=0
-	go build "${race_flags[@]}" . "${transports[@]}"
-	start_kit race_test -run '^TestConformance$' "${transports[@]}"
-	race_test -p 2 -short "${concurrent_packages[@]}" || status=1
-	race_test -short -run '^TestVirtualClock$' ./integration/combination || status=1
-	wait $! && return "$status"
+	race_test -p 2 -short "${concurrent_packages[@]}"
+	race_test -run '^TestConformance$' "${transports[@]}"
+	race_test -short -run '^TestVirtualClock$' ./integration/combination
 }
 
 # The benchmark's tests are of the full tier. Linting has checked that it compiles.
@@ -195,7 +189,7 @@ for part; do
 		continue
 	fi
 	printf '\n== %s\n' "$part"
-	rm -f "$results/$part".{json,kit.json,passed}
+	rm -f "$results/$part".{json,passed}
 	SECONDS=0 result=ok
 	# This is not inside a condition, where the shell would ignore set -e.
 	(run_part "$part")
