@@ -44,7 +44,7 @@ func New(shared *state.Store) model.Store {
 	return NewWithLimits(shared, Limits{Budget: CallBudget, DeferredRaces: MaxDeferredRaces})
 }
 
-// NewWithLimits is New with other limits on the work of one call.
+// NewWithLimits returns a store whose calls each do at most the work that limits allows.
 func NewWithLimits(shared *state.Store, limits Limits) model.Store {
 	return &tables{Store: shared, limits: limits}
 }
